@@ -272,6 +272,18 @@ test('guests outlive the node; down says so, and --guests shuts them down first'
   expect(await facts()).toMatchObject({ running: false, guests: 0 });
 });
 
+test('shutdown-guests, which systemd runs before a reboot, shuts down the running guests', async () => {
+  const data = newData();
+  await command([...(await upArgs(data)), '--detach']);
+  await command(['qm', 'create', '100', '--memory', '32', '--startup', 'down=1', '--data', data]);
+  const start = await command(['qm', 'start', '100', '--data', data]);
+  expect(start.code, start.stderr).toBe(0);
+
+  const shutdown = await command(['shutdown-guests', '--data', data]);
+  expect(shutdown.code, shutdown.stderr).toBe(0);
+  expect((await command(['qm', 'status', '100', '--data', data])).stdout).toContain('stopped');
+});
+
 describe('--with-nat-bridge', () => {
   let lab: Lab;
   let inside: string[] = [];
