@@ -207,3 +207,46 @@ test('a deduplicated backup of a container stores its files once', async () => {
   await restore(354, found.at(-1)?.volid ?? '', '--unique', '1');
   expect(await started(354)).toBe(original);
 });
+
+/** Creates a stopped container without network devices or mount points. */
+async function createPlain(vmid: number): Promise<void> {
+  await writeForeignArchive();
+  await restore(vmid, `local:backup/${foreign}`, '--storage', 'local');
+  await lab.set(vmid, { delete: 'net0' });
+}
+
+test('a forced restore keeps the volumes that the backup does not contain', async () => {
+  await createPlain(355);
+  await lab.set(355, { mp0: 'local:0.05,mp=/excluded' });
+  const { volid } = await backUp(355);
+  await lab.set(355, { mp1: 'local:0.05,mp=/added,backup=1' });
+  await lab.power(355, 'start');
+  await lab.inside(355, 'echo only copy > /excluded/file');
+  await lab.power(355, 'stop');
+  const before = await lab.config(355);
+  await restore(355, volid, '--force', '1');
+  expect(await lab.config(355)).toMatchObject({ mp0: before.mp0, unused0: String(before.mp1).split(',')[0] });
+  await expectNothingLeft(355, 3);
+  await lab.power(355, 'start');
+  expect(await lab.inside(355, 'cat /excluded/file')).toBe('only copy');
+  await lab.power(355, 'stop');
+});
+
+test('a boot test cannot write to a bind mount of the original', async () => {
+  await createPlain(356);
+  await lab.power(356, 'start');
+  await lab.inside(356, 'echo "echo booted > /shared/state" > /etc/rc.local && chmod +x /etc/rc.local');
+  await lab.power(356, 'stop');
+  const shared = join(lab.folder, 'shared');
+  await mkdir(shared);
+  await chmod(shared, 0o777);
+  await lab.node.cli('pct', 'set', '356', '--mp0', `${shared},mp=/shared`);
+  const { log } = await backUp(356, '--boot-test', 'all');
+  expect(log).toMatch(/the guest was up after/);
+  expect(await readdir(shared)).toEqual([]);
+  await expectNothingLeft(356, 1);
+  // The original does write there, so the empty directory above is meaningful.
+  await lab.power(356, 'start');
+  await expect.poll(() => readdir(shared), { timeout: 20_000 }).toEqual(['state']);
+  await lab.power(356, 'stop');
+});

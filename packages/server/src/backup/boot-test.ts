@@ -50,10 +50,6 @@ export interface BootTestOptions {
   readonly timeout: number;
 }
 
-/** What would tie the test to the node, to the network or to the original. */
-const leftOut =
-  /^(?:net\d+|hostpci\d+|usb\d+|virtiofs\d+|ivshmem|hookscript|onboot|startup|protection|hugepages|affinity|watchdog)$/;
-
 /** Where the picture of the last test of a guest is. */
 export const screenshotPath = (root: string, vmid: number): string => join(root, 'boot-tests', `${vmid}.png`);
 
@@ -91,16 +87,11 @@ async function testGuest(services: Services, options: BootTestOptions, task: Tas
   const name = `boot-test-${options.vmid}`;
   const limit = new RateLimit(undefined);
   const { source, storage } = options;
-  const common = { source, storage, unique: true };
-  const test = async () => {
-    await changeFile(services, vmid, task.user, ({ properties, ...file }) => ({
-      ...file,
-      properties: Object.fromEntries(Object.entries(properties).filter(([key]) => !leftOut.test(key))),
-    }));
-    return type === 'qemu'
+  const common = { source, storage, unique: true, isolated: true };
+  const test = () =>
+    type === 'qemu'
       ? untilUp(services, vmid, options, task)
       : untilContainerUp(services, vmid, options, task);
-  };
   let seconds = 0;
   try {
     await guestLock(services, type, vmid, task, async () => {

@@ -1,10 +1,8 @@
 /** What becomes of the disks of a guest that a backup is restored over. */
 import { messageOf, textOf } from '@ryokan/api/errors.ts';
-import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { allProperties } from '../guests/config-change.ts';
 import type { GuestConfigFile } from '../guests/config-file.ts';
-import { dropVolume } from '../guests/copy/volume-switch.ts';
+import { addUnused, dropVolume } from '../guests/copy/volume-switch.ts';
 import type { GuestKind } from '../guests/guest-kind.ts';
 import { guestLock } from '../guests/guest-lock.ts';
 import type { GuestServices } from '../guests/guest-services.ts';
@@ -15,50 +13,41 @@ import { guarded } from '../host/unexpected-errors.ts';
 import type { Services } from '../services.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { type BackupState, backupState, noteState } from './guest-state.ts';
+import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
 
 /**
- * Disks that the backup replaces go, with their snapshots; with `days`, they stay as unused disks for so long. Those that the
- * backup does not have (backup=0) hold what is nowhere else, and stay in any case.
+ * Returns the configuration to store and the volumes to remove afterwards. Volumes that the backup does not replace become
+ * unused disks. With `days`, so do the replaced ones, until that time has passed.
  */
 export async function keepOldVolumes(
   { store }: Pick<GuestServices, 'store'>,
   kind: GuestKind,
   vmid: number,
-  before: GuestConfigFile,
-  restored: GuestConfigFile,
-  days = 0,
+  replacement: Replacement,
+  days: number | undefined,
+  task: Pick<TaskContext, 'log'>,
 ): Promise<{ readonly kept: GuestConfigFile; readonly old: readonly string[] }> {
-  const isOwn = (volid: string) => {
-    const volume = tryParseVolumeName(parseVolumeId(volid).name);
-    return volume?.kind === 'image' && volume.vmid === vmid;
-  };
-  const old = new Set<string>();
-  const unused = new Set<string>();
-  for (const properties of allProperties(before)) {
-    for (const [key, text] of Object.entries(properties)) {
-      const volid = key === 'vmstate' ? text : kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
-      if (volid === undefined || !isOwn(volid) || kind.namesAnywhere(restored, volid)) continue;
-      if (properties === before.properties && restored.properties[key] === undefined) unused.add(volid);
-      else old.add(volid);
-    }
-  }
-  const properties = { ...restored.properties };
-  const disks = Object.entries(before.properties).flatMap(([key, text]) =>
-    days > 0 && kind.isVolumeKey(key) ? (kind.volumeOf(key, text) ?? []) : [],
+  const { replaced, savedStates, preserved } = classifyOldVolumes(kind, vmid, replacement);
+  const expiring = days ? replaced : [];
+  const kept = [...preserved, ...expiring].reduce(
+    (file, volid) => addUnused(kind, file, volid),
+    replacement.restored,
   );
-  const forSomeDays = disks.filter((volid) => old.has(volid));
-  for (const volid of [...unused, ...forSomeDays]) {
-    old.delete(volid);
-    const free = kind.unusedKeys.find((key) => properties[key] === undefined);
-    if (free !== undefined) properties[free] = volid;
+  for (const volid of preserved)
+    task.log(
+      msg('backup.volumePreserved')`the backup does not replace '${volid}'; it is kept as an unused disk`,
+    );
+  const { replaced: earlier = [] } = backupState(store, vmid);
+  if (earlier.length > 0 || expiring.length > 0) {
+    // A disk that was attached again since an earlier restore must not expire when it becomes unused now.
+    const unused = kind.unusedKeys.map((key) => replacement.before.properties[key]);
+    const stillUnused = earlier.filter(({ volume }) => unused.includes(volume));
+    const until = Math.floor(Date.now() / 1000) + (days ?? 0) * 86_400;
+    await noteState(store, vmid, {
+      replaced: [...stillUnused, ...expiring.map((volume) => ({ volume, until }))],
+    });
   }
-  if (forSomeDays.length > 0) {
-    const until = Math.floor(Date.now() / 1000) + days * 86_400;
-    const { replaced = [] } = backupState(store, vmid);
-    const added = forSomeDays.map((volume) => ({ volume, until }));
-    await noteState(store, vmid, { replaced: [...replaced, ...added] });
-  }
-  return { kept: { ...restored, properties }, old: [...old] };
+  return { kept, old: days ? savedStates : [...replaced, ...savedStates] };
 }
 
 const lookEvery = 3600_000;

@@ -1,5 +1,4 @@
 /** Guests that exist only as long as a task works with them: boot tests, and restores that are not complete yet. */
-import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { allProperties } from '../guests/config-change.ts';
 import { guestLock } from '../guests/guest-lock.ts';
@@ -12,6 +11,7 @@ import { qemuKind } from '../guests/qemu/kind.ts';
 import { endProcess } from '../guests/qemu/power.ts';
 import { guestProcess } from '../guests/qemu/process.ts';
 import { removeWithVolumes } from '../guests/removal.ts';
+import { isOwnedBy, volumesIn } from './replaced-volumes.ts';
 
 /** Ends such a guest and removes it with its disks: `{ vmid }`. */
 export const dropGuestUndo = 'backup.drop-guest';
@@ -19,11 +19,6 @@ export const dropGuestUndo = 'backup.drop-guest';
 interface Log {
   log(line: AnyText): void;
   warn(line: AnyText): void;
-}
-
-function isOf(volid: string, vmid: number): boolean {
-  const volume = tryParseVolumeName(parseVolumeId(volid).name);
-  return volume?.kind === 'image' && volume.vmid === vmid;
 }
 
 /** No error when it is gone already. */
@@ -39,11 +34,9 @@ export async function dropGuest(services: GuestServices, vmid: number, log: Log)
     if (owner.type === 'lxc' && isContainerRunning(paths, vmid)) await kill(services, vmid, context);
     const kind = owner.type === 'qemu' ? qemuKind : lxcKind;
     const { file } = salvageGuest(store, owner.type, settings.node, vmid);
-    const volumes = allProperties(file).flatMap((properties) =>
-      Object.entries(properties).flatMap(([key, text]) =>
-        kind.isVolumeKey(key) ? (kind.volumeOf(key, text) ?? []) : [],
-      ),
-    );
-    await removeWithVolumes(services, kind, vmid, new Set(volumes.filter((one) => isOf(one, vmid))), context);
+    const volumes = allProperties(file)
+      .flatMap((properties) => volumesIn(kind, properties).map(({ volid }) => volid))
+      .filter((volid) => isOwnedBy(volid, vmid));
+    await removeWithVolumes(services, kind, vmid, new Set(volumes), context);
   });
 }

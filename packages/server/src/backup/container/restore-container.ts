@@ -10,16 +10,19 @@ import { readGuest, writeGuest } from '../../guests/guest-store.ts';
 import { type CreateOptions, makeContainer } from '../../guests/lxc/create.ts';
 import { lxcKind } from '../../guests/lxc/kind.ts';
 import { completeNetDevice, parseNetDevice } from '../../guests/lxc/net-device.ts';
-import { formatVolume, parseVolume, volumeKind } from '../../guests/lxc/volume-value.ts';
+import { formatVolume, parseVolume, salvageVolume, volumeKind } from '../../guests/lxc/volume-value.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { DynamicIndex } from '../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../storage/datastore/stored-stream.ts';
 import { readStream } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { isolatedContainerConfig } from '../isolated-config.ts';
 import { noConfig, readContainerConfig } from '../read-config.ts';
 import { keepOldVolumes, removeOldVolumes } from '../replaced-guest.ts';
+import { isOwnedBy, volumesIn } from '../replaced-volumes.ts';
 import type { BackupSource } from '../source.ts';
+import { volumesInBackup } from './archive-container.ts';
 import { pxarAsTar } from './pxar/reader.ts';
 
 export interface RestoreContainerOptions extends Pick<CreateOptions, 'pace' | 'ignoresErrors'> {
@@ -30,6 +33,8 @@ export interface RestoreContainerOptions extends Pick<CreateOptions, 'pace' | 'i
   readonly unique: boolean;
   /** Options that the caller wants otherwise than the backup has them. */
   readonly changes: ConfigProperties;
+  /** Restores only what a temporary guest may have; see isolated-config.ts. */
+  readonly isolated?: boolean;
   /** Days for which the volumes of the container that is replaced are kept. */
   readonly keepReplaced?: number | undefined;
 }
@@ -53,7 +58,18 @@ export async function restoreContainer(
   const { file, problems } = salvageConfigFile(text);
   for (const { line, problem } of problems)
     task.warn(msg('backup.configLineProblem')`configuration in the backup: line ${line}: ${problem}`);
-  const wanted = { ...newValues(services, file.properties, options, task), ...changes };
+  const properties = options.isolated ? isolatedContainerConfig(file.properties) : file.properties;
+  const read = () => readGuest(services.store, 'lxc', services.settings.node, vmid);
+  const retained = retainedMounts(vmid, read().file.properties, properties, changes);
+  for (const key of Object.keys(retained))
+    task.log(
+      msg(
+        'backup.mountRetained',
+      )`${key}: the backup does not include this volume; the current one stays attached`,
+    );
+  // Retained volumes are not mounted while the archive is unpacked, so the restore cannot write to them.
+  const toCreate = Object.fromEntries(Object.entries(properties).filter(([key]) => !(key in retained)));
+  const wanted = { ...newValues(services, toCreate, options, task), ...changes };
   const change = { set: wanted, delete: [], revert: [], force: false };
   const values = await makeContainer(
     services,
@@ -66,16 +82,47 @@ export async function restoreContainer(
     },
     task,
   );
-  const present = readGuest(services.store, 'lxc', services.settings.node, vmid);
-  const restored = newConfigFile(values);
-  const days = options.keepReplaced;
-  const { kept, old } = await keepOldVolumes(services, lxcKind, vmid, present.file, restored, days);
+  const present = read();
+  const backedUp = Object.fromEntries(
+    volumesInBackup(properties).included.map(({ key, value }) => [key, formatVolume(key, value)]),
+  );
+  const replacement = { before: present.file, restored: newConfigFile({ ...values, ...retained }), backedUp };
+  const { kept, old } = await keepOldVolumes(
+    services,
+    lxcKind,
+    vmid,
+    replacement,
+    options.keepReplaced,
+    task,
+  );
   await writeGuest(services.store, present, kept, task.user);
   const firewall = await readContainerConfig(source, 'pct.fw', task.signal);
   if (firewall !== undefined)
     await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   task.keep();
   await removeOldVolumes(services, old, task);
+}
+
+/**
+ * Returns the current mount points that the backup lists under the same key and path, but without their data. They stay
+ * attached: with an empty volume in their place, the container would start as if the data were lost.
+ */
+function retainedMounts(
+  vmid: number,
+  current: ConfigProperties,
+  backup: ConfigProperties,
+  changes: ConfigProperties,
+): ConfigProperties {
+  const reassigned = volumesIn(lxcKind, changes).map(({ volid }) => volid);
+  const retained: Record<string, string> = {};
+  for (const { key, value } of volumesInBackup(backup).excluded) {
+    const text = current[key];
+    if (text === undefined || key in changes) continue;
+    const volid = lxcKind.volumeOf(key, text);
+    if (volid === undefined || !isOwnedBy(volid, vmid) || reassigned.includes(volid)) continue;
+    if (salvageVolume(key, text)?.mp === value.mp) retained[key] = text;
+  }
+  return retained;
 }
 
 /** The files of a deduplicated backup, as tar has them. */

@@ -4,7 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigProperties, type GuestConfigFile, newConfigFile } from '../../guests/config-file.ts';
+import { type ConfigProperties, newConfigFile } from '../../guests/config-file.ts';
 import { formatSize } from '../../guests/disk-size.ts';
 import type { GuestServices } from '../../guests/guest-services.ts';
 import { readGuest, writeGuest } from '../../guests/guest-store.ts';
@@ -24,8 +24,10 @@ import { readableSize } from '../../storage/image-names.ts';
 import { type NewImage, withNewImage } from '../../storage/image-server.ts';
 import { stagedFileUndo } from '../../storage/storage-undo.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { isolatedVmConfig } from '../isolated-config.ts';
 import type { RateLimit } from '../rate-limit.ts';
 import { keepOldVolumes, removeOldVolumes } from '../replaced-guest.ts';
+import type { Replacement } from '../replaced-volumes.ts';
 import type { BackupSource } from '../source.ts';
 import { configFromBackup, type MappedDisk } from './disk-map.ts';
 import { RestoredDisk } from './restore-disk.ts';
@@ -43,6 +45,8 @@ export interface RestoreVmOptions extends RestoreDisksOptions {
   readonly unique: boolean;
   /** Options that the caller wants otherwise than the backup has them. */
   readonly changes: ConfigProperties;
+  /** Restores only what a temporary guest may have; see isolated-config.ts. */
+  readonly isolated?: boolean;
   /** Days for which the disks of the VM that is replaced are kept. */
   readonly keepReplaced?: number | undefined;
   /** The disks are laid over those of the backup instead of being filled; see live-restore.ts. */
@@ -80,8 +84,11 @@ export async function restoreVm(
       ? await makeDisks(services, vmid, source, disks, options, task)
       : await fillDisks(services, vmid, source, disks, options, task);
     if (options.layOver) for (const target of targets) await options.layOver(target);
-    const values = await configValues(services, vmid, properties, targets, options, task);
-    await settle(services, vmid, newConfigFile(values), source.firewall, options.keepReplaced, task);
+    const keys = targets.map(({ key }) => key);
+    const wanted = options.isolated ? isolatedVmConfig(properties, keys) : properties;
+    const restored = newConfigFile(await configValues(services, vmid, wanted, targets, options, task));
+    const backedUp = Object.fromEntries(Object.entries(properties).filter(([key]) => keys.includes(key)));
+    await settle(services, vmid, { restored, backedUp }, source.firewall, options.keepReplaced, task);
   });
 }
 
@@ -242,13 +249,14 @@ const hasStorageOf = ({ storage }: GuestServices, volid: string): boolean =>
 async function settle(
   services: GuestServices,
   vmid: number,
-  file: GuestConfigFile,
+  result: Omit<Replacement, 'before'>,
   firewall: string | undefined,
   days: number | undefined,
   task: TaskContext,
 ): Promise<void> {
   const present = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const { kept, old } = await keepOldVolumes(services, qemuKind, vmid, present.file, file, days);
+  const replacement = { ...result, before: present.file };
+  const { kept, old } = await keepOldVolumes(services, qemuKind, vmid, replacement, days, task);
   await writeGuest(services.store, present, kept, task.user);
   if (firewall !== undefined)
     await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });

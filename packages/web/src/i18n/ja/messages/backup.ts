@@ -77,6 +77,8 @@ export const backup = {
     'ストレージ「{0}」の一時イメージに、ゲストが上書きするデータを保存できませんでした。別のストレージを指定してください: --fleecing storage=NAME',
   'backup.mountExcluded': '対象外のマウントポイント: {0} (「{1}」)',
   'backup.mountIncluded': '対象のマウントポイント: {0} (「{1}」)',
+  'backup.mountRetained':
+    '{0}: このボリュームはバックアップに含まれていないため、現在のボリュームを引き続き使用します',
   'backup.noBootTest': '起動を報告できるゲストエージェントがないため、起動テストは行いません',
   'backup.noChecksums':
     'アーカイブには比較するチェックサムがありません。「vzdump boot-test」で確認してください。',
@@ -189,6 +191,7 @@ export const backup = {
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',
   'backup.volumeNotIncluded':
     '{0}: このボリュームはバックアップに含まれていないため、空のボリュームを作成しました',
+  'backup.volumePreserved': '「{0}」はバックアップで置き換えられないため、未使用ディスクとして残します',
   'backup.waitsForMigration': 'ゲスト {0} はマイグレーション中です。完了後にバックアップします',
   'backup.originalStorageMissing':
     'バックアップ内のディスクはストレージ「{0}」にありましたが、このストレージは存在しません。ディスクのストレージを選択してください',
