@@ -103,7 +103,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   await options.prepare?.(store, paths);
   const db = new NodeDb(paths.nodeDb);
   const clusterLog = new ClusterLog(db);
-  const undos = new UndoTable();
+  const undos = new UndoTable(engine);
   const locks = new NodeLocks(db, options.lockOwner);
   const access = createAccessService({
     store,

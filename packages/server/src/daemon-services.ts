@@ -1,4 +1,5 @@
 /** What only the daemon has: live state of guests, events, consoles. Handlers of questions use it. */
+
 import type { AuditLog } from './access/audit/audit-log.ts';
 import type { ConsoleSessions } from './api/console/sessions.ts';
 import type { EventHub } from './api/events.ts';
@@ -15,6 +16,7 @@ import type { AcceleratorResult, AcceleratorSetting } from './host/accelerator.t
 import type { NodeSpace } from './host/space-reserve.ts';
 import type { Sampler } from './metrics/sampler.ts';
 import type { Services } from './services.ts';
+import type { UndoRecord } from './tasks/node-db.ts';
 import type { TaskManager } from './tasks/task-manager.ts';
 
 export interface DaemonServices extends Services {
@@ -35,7 +37,7 @@ export interface DaemonServices extends Services {
   readonly balancer: Balancer;
   readonly consoles: ConsoleSessions;
   /** Takes back a change made inside the daemon, see tasks/undo.ts. */
-  readonly runUndo: (name: string, args: Readonly<Record<string, string | number>>) => Promise<void>;
+  readonly runUndos: (undos: readonly UndoRecord[]) => Promise<void>;
   readonly accelerator: () => AcceleratorResult;
   /** Free space of the data folder. */
   readonly space: () => NodeSpace;

@@ -71,6 +71,7 @@ import { takeOverPaths } from './storage/own-folder.ts';
 import { stagedFileUndo } from './storage/storage-undo.ts';
 import { JobScheduler } from './tasks/job-scheduler.ts';
 import { TaskManager } from './tasks/task-manager.ts';
+import type { UndoCluster } from './tasks/undo.ts';
 
 export interface RunningNode {
   stop(): Promise<void>;
@@ -155,7 +156,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
     events,
     audit,
     consoles: new ConsoleSessions(core.services.access),
-    runUndo: (name, args) => core.undos.run({ name, args }),
+    runUndos: (undos) => tasks.takeBack(undos),
     accelerator: () => accelerator.current,
     space: () => space.current,
     setAccelerator: (setting) => accelerator.set(setting),
@@ -169,7 +170,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   care.open();
   quorum.open();
   shareTicketKeys(services);
-  await recover(services, live);
+  await recover(services, live, core.undos.cluster);
   await firewall.open();
   await sweepSpool(core, paths.spool);
   await sweepDataFolder(core, services);
@@ -214,6 +215,8 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   await announce(services, gateway);
   accelerator
     .test(settings.accelerator)
+    // A guest cannot start while it has the lock of an interrupted task.
+    .then(() => tasks.undosSettled())
     .then(() => startGuestsAfterBoot(services))
     .catch((error: unknown) => log.error({ err: error }, 'guests could not be started after the boot'));
 
@@ -316,7 +319,7 @@ function createTaskManager(parts: TaskParts, dataDir: string, events: EventHub):
 }
 
 /** Finds what has gone on while there was no daemon, and takes back what was broken off. */
-async function recover(services: DaemonServices, live: LiveState): Promise<void> {
+async function recover(services: DaemonServices, live: LiveState, cluster: UndoCluster): Promise<void> {
   const { store, settings, tasks, log } = services;
   // Before guests that have ended in the meantime run their hook scripts.
   await recordExistingUses(services).catch((error: unknown) =>
@@ -326,7 +329,18 @@ async function recover(services: DaemonServices, live: LiveState): Promise<void>
     ),
   );
   await tasks.open();
-  await sweepClaims(store, settings.node, tasks);
+  const sweep = sweepClaims(store, settings.node, tasks, async () => {
+    await tasks.undosSettled();
+    while (
+      !(await cluster.catchUp().then(
+        () => true,
+        () => false,
+      ))
+    )
+      await sleep(2000, undefined, { ref: false });
+  }).catch((error: unknown) => log.error({ err: error }, 'unused VMID claims could not be released'));
+  // In a cluster the sweep waits for a quorum, which must not delay the start.
+  if (!cluster.isClustered) await sweep;
   await live.open();
   await adoptTrial(services).catch((error: unknown) =>
     log.error({ err: error }, 'the network change on trial could not be looked after'),

@@ -5,10 +5,11 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { ChangeContext } from '../guests/guest-services.ts';
 import { hotplugProblem, type Problems } from '../guests/live-outcome.ts';
 import type { Services } from '../services.ts';
+import type { UndoRecord } from '../tasks/node-db.ts';
 import type { Call } from './handler-table.ts';
 
 export interface InlineServices extends Services {
-  readonly runUndo: (name: string, args: Readonly<Record<string, string | number>>) => Promise<void>;
+  readonly runUndos: (undos: readonly UndoRecord[]) => Promise<void>;
 }
 
 export async function withUndo(
@@ -29,11 +30,7 @@ export async function withUndo(
   try {
     await work(context);
   } catch (error) {
-    for (const { name, args } of undos.reverse()) {
-      await services
-        .runUndo(name, args)
-        .catch((cause) => services.log.error({ err: cause, name, args }, 'undo failed'));
-    }
+    await services.runUndos(undos);
     throw error;
   }
 }

@@ -21,12 +21,14 @@ export function backupUndos(undos: UndoTable, services: Services): void {
     const vmid = Number(args.vmid);
     if (guestOwner(store, vmid)) await releaseGuest(services, vmid);
   });
-  undos.on(endMomentUndo, (args) => {
+  undos.onLocal(endMomentUndo, (args) => {
     const vmid = Number(args.vmid);
     return whileUndisturbed(services, vmid, () => endMoment(services, vmid, toLog(vmid)));
   });
-  undos.on(dropGuestUndo, (args) => dropGuest(services, Number(args.vmid), toLog(Number(args.vmid))));
-  undos.on(snapshotUndo, async ({ storage, root, name }) => {
+  undos.on(dropGuestUndo, (args, context) =>
+    dropGuest(services, Number(args.vmid), toLog(Number(args.vmid)), context),
+  );
+  undos.onLocal(snapshotUndo, async ({ storage, root, name }) => {
     // An earlier version noted the folder.
     if (root !== undefined) return dropUnfinished(String(root), String(name));
     const { datastore } = await services.storage.driver(String(storage));

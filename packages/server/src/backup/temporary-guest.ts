@@ -11,6 +11,9 @@ import { qemuKind } from '../guests/qemu/kind.ts';
 import { endProcess } from '../guests/qemu/power.ts';
 import { guestProcess } from '../guests/qemu/process.ts';
 import { removeWithVolumes } from '../guests/removal.ts';
+import { assertUnused } from '../guests/undo-volume.ts';
+import { volumeExists } from '../guests/volumes-of-guest.ts';
+import type { UndoContext } from '../tasks/undo.ts';
 import { isOwnedBy, volumesIn } from './replaced-volumes.ts';
 
 /** Ends such a guest and removes it with its disks: `{ vmid }`. */
@@ -22,7 +25,12 @@ interface Log {
 }
 
 /** No error when it is gone already. */
-export async function dropGuest(services: GuestServices, vmid: number, log: Log): Promise<void> {
+export async function dropGuest(
+  services: GuestServices,
+  vmid: number,
+  log: Log,
+  undo?: UndoContext,
+): Promise<void> {
   const { store, settings, paths } = services;
   const owner = guestOwner(store, vmid);
   if (owner?.node !== settings.node) return;
@@ -37,6 +45,8 @@ export async function dropGuest(services: GuestServices, vmid: number, log: Log)
     const volumes = allProperties(file)
       .flatMap((properties) => volumesIn(kind, properties).map(({ volid }) => volid))
       .filter((volid) => isOwnedBy(volid, vmid));
+    for (const volid of volumes)
+      if (undo && (await volumeExists(services, volid))) await assertUnused(services, volid, undo, { vmid });
     await removeWithVolumes(services, kind, vmid, new Set(volumes), context);
   });
 }

@@ -184,6 +184,15 @@ export class NodeStore implements ConfigStore {
     return !this.isClustered || this.#cluster().follower.verify();
   }
 
+  /** Waits until this node's copy has every change committed before the call. Rejects with 'unavailable' without a quorum. */
+  async catchUp(): Promise<void> {
+    if (this.removed !== undefined) throw removedError();
+    if (!this.isClustered) return;
+    const refusal = this.#options.refusal?.();
+    if (refusal) throw refusal;
+    await this.#cluster().catchUp();
+  }
+
   /** Replaces this node's documents by those of a cluster. */
   async join(connection: Connection): Promise<void> {
     const { timeout = 10_000, tls } = this.#options;

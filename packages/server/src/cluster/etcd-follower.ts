@@ -120,6 +120,19 @@ export class EtcdFollower {
     return false;
   }
 
+  /** Reads etcd with a quorum, and returns a function that checks whether the copy has reached that state. */
+  async currencyCheck(): Promise<() => boolean> {
+    const all = await this.#load(false);
+    const present = new Set(all.documents.map(({ path }) => path));
+    const newest = all.documents.reduce((most, { revision }) => Math.max(most, revision), 0);
+    return () => {
+      const state = this.#copy.replica.state();
+      if (state?.generation !== all.generation || state.applied < newest) return false;
+      // Keys outside the prefix raise etcd's revision too, so the copy may never reach it. Deletions leave no revision.
+      return state.applied >= all.revision || this.#copy.list('').every(({ path }) => present.has(path));
+    };
+  }
+
   async #follow(): Promise<void> {
     let delay = retryDelay.first;
     while (!this.#end.signal.aborted) {

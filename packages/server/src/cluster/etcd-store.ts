@@ -89,6 +89,22 @@ export class EtcdStore {
     }
   }
 
+  /** Waits until the copy has every change committed before the call. */
+  async catchUp(): Promise<void> {
+    let cause: unknown;
+    try {
+      const isCurrent = await this.follower.currencyCheck();
+      if (await this.#until(isCurrent, Date.now() + this.#timeout)) return;
+    } catch (error) {
+      cause = error;
+    }
+    throw new RyokanError(
+      'unavailable',
+      msg('task.notCaughtUp')`This node could not read the current cluster configuration. Check the quorum.`,
+      { cause },
+    );
+  }
+
   /** The last changes as the cluster has them, also those from before this node joined. */
   async history(path: string, limit: number): Promise<HistoryEntry[]> {
     const request = this.#rings.newest(path, limit);

@@ -242,21 +242,27 @@ export function demandUnlocked(properties: ConfigProperties, type: GuestType = '
 
 /**
  * Gives back VMIDs whose creation never came as far as a task: the daemon was killed between the claim and the task's
- * start. `tasks` knows the creations that are still running.
+ * start. `tasks` knows the creations that are still running. Only claims that exist at the time of the call, and are
+ * unchanged once `untilCurrent` has resolved, are released.
  */
 export async function sweepClaims(
   store: ConfigStore,
   node: string,
   tasks: { list(filter: { source: 'active'; vmid: number }): { total: number } },
+  untilCurrent: () => Promise<void> = async () => {},
 ): Promise<void> {
   const untouched = ['create', 'clone'].map((lock) => serializeConfigFile(newConfigFile({ lock })));
   const types = ['qemu', 'lxc'] as const;
-  for (const doc of types.flatMap((type) => store.list(guestPrefix(type, node)))) {
+  const claims = types
+    .flatMap((type) => store.list(guestPrefix(type, node)))
+    .filter(({ text }) => untouched.includes(text));
+  if (claims.length > 0) await untilCurrent();
+  for (const doc of claims) {
     const { vmid, type } = parseGuestPath(doc.path) ?? {};
     if (
       vmid === undefined ||
       type === undefined ||
-      !untouched.includes(doc.text) ||
+      store.get(doc.path)?.revision !== doc.revision ||
       tasks.list({ source: 'active', vmid }).total > 0
     )
       continue;

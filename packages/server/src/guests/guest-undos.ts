@@ -1,9 +1,8 @@
 /** How the guest layer's changes are taken back when a task fails; see tasks/undo.ts. */
 import { textArg, type UndoTable } from '../tasks/undo.ts';
 import { endedOutsideTask } from './guest-ended.ts';
-import { kindOf } from './guest-kinds.ts';
 import type { GuestServices } from './guest-services.ts';
-import { guestOwner, removeGuest, salvageGuest } from './guest-store.ts';
+import { guestOwner, lockOf, removeGuest } from './guest-store.ts';
 import { containerCgroup } from './lxc/cgroup.ts';
 import { dropMoment, dropMomentUndo } from './lxc/copy/moment.ts';
 import { thawContainerUndo } from './lxc/freeze.ts';
@@ -24,50 +23,59 @@ import type { SnapshotOperations } from './snapshots/operations.ts';
 import { endRemoval } from './snapshots/removal.ts';
 import { finishRollback } from './snapshots/rollback.ts';
 import { abandonSnapshot } from './snapshots/snapshot.ts';
-import { removeIfThere } from './volumes-of-guest.ts';
+import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
+import { volumeExists } from './volumes-of-guest.ts';
 
 /** How long an undo waits for the guest's lock (ms): another task may have been faster. */
 const lockPatience = 60_000;
 
 export function guestUndos(undos: UndoTable, services: GuestServices): void {
   const { node, controlGroup } = services.settings;
-  undos.on('volume.remove', async (args) => {
+  undos.on('volume.remove', async (args, context) => {
     const volid = textArg(args, 'volid');
-    if (!(await isInUse(services, volid))) await removeIfThere(services, volid);
+    if (!(await volumeExists(services, volid))) return;
+    const { vmid } = await services.storage.info(volid);
+    const discarded = vmid !== undefined && isBeingMade(services, vmid) ? { vmid } : undefined;
+    await removeUnusedVolume(services, volid, context, discarded);
   });
   undos.on('guest.remove-claim', async (args) => {
     const vmid = Number(args.vmid);
     const owner = guestOwner(services.store, vmid);
+    assertNotMoved(services, vmid);
     // Without its lock the guest was complete, with volumes that the undo above has left alone.
     if (owner && isBeingMade(services, vmid))
       await removeGuest(services.store, owner.type, node, vmid, 'undo');
   });
   snapshotUndos(undos, services);
-  undos.on('snapshot.abandon-memory', (args) =>
-    abandonMemory(services, Number(args.vmid), textArg(args, 'name'), textArg(args, 'volid')),
+  undos.on('snapshot.abandon-memory', (args, context) =>
+    abandonMemory(services, Number(args.vmid), textArg(args, 'name'), textArg(args, 'volid'), context),
   );
-  undos.on('snapshot.end-saving', (args) => abandonSaving(services, Number(args.vmid), args.running === 1));
-  undos.on('suspend.settle', (args) =>
-    settleSuspend(services, Number(args.vmid), textArg(args, 'volid'), args.running === 1),
+  undos.onLocal('snapshot.end-saving', (args) =>
+    abandonSaving(services, Number(args.vmid), args.running === 1),
   );
-  undos.on('suspend.settle-wake', (args) => settleWake(services, Number(args.vmid), textArg(args, 'volid')));
-  undos.on(thawUndo, (args) => thawGuest(services, Number(args.vmid)));
-  undos.on('guest.clean-up', async (args) => {
+  undos.onLocal('suspend.settle', (args, context) =>
+    settleSuspend(services, Number(args.vmid), textArg(args, 'volid'), args.running === 1, context),
+  );
+  undos.onLocal('suspend.settle-wake', (args, context) =>
+    settleWake(services, Number(args.vmid), textArg(args, 'volid'), context),
+  );
+  undos.onLocal(thawUndo, (args) => thawGuest(services, Number(args.vmid)));
+  undos.onLocal('guest.clean-up', async (args) => {
     const vmid = Number(args.vmid);
     await endedOutsideTask(services, qemuKind, vmid, lockPatience, () => endOrphans(services.paths, vmid));
   });
   undos.on(dropMomentUndo, (args) => dropMoment(services, Number(args.vmid), textArg(args, 'name')));
-  undos.on(releaseUndo, (args) => release(services, Number(args.vmid), args.processes === 1));
-  undos.on(unmountUndo, (args) => unmountAll(services.paths, Number(args.vmid)));
-  undos.on(thawContainerUndo, async (args) => containerCgroup(Number(args.vmid), controlGroup).thaw());
-  undos.on('lxc.clean-up', async (args) => {
+  undos.onLocal(releaseUndo, (args) => release(services, Number(args.vmid), args.processes === 1));
+  undos.onLocal(unmountUndo, (args) => unmountAll(services.paths, Number(args.vmid)));
+  undos.onLocal(thawContainerUndo, async (args) => containerCgroup(Number(args.vmid), controlGroup).thaw());
+  undos.onLocal('lxc.clean-up', async (args) => {
     const vmid = Number(args.vmid);
     await endedOutsideTask(services, lxcKind, vmid, lockPatience, () =>
       endOrphanedMonitor(services.paths, vmid),
     );
   });
-  undos.on('guest.unplug', (args) => undoPlug(services, Number(args.vmid), textArg(args, 'key')));
-  undos.on('process.kill', async (args) => {
+  undos.onLocal('guest.unplug', (args) => undoPlug(services, Number(args.vmid), textArg(args, 'key')));
+  undos.onLocal('process.kill', async (args) => {
     // With its start time: after a power cut the number may belong to somebody else.
     const target = { pid: Number(args.pid), startTime: Number(args.startTime) };
     // Asked first: a QEMU that ends without a word counts as crashed.
@@ -78,19 +86,8 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
   });
 }
 
-/** Has the task come as far as the document of the guest that the volume was made for? */
-async function isInUse(services: GuestServices, volid: string): Promise<boolean> {
-  const { vmid } = await services.storage.info(volid).catch(() => ({ vmid: undefined }));
-  if (vmid === undefined || !guestOwner(services.store, vmid) || isBeingMade(services, vmid)) return false;
-  const kind = kindOf(services, vmid);
-  const { file } = salvageGuest(services.store, kind.type, services.settings.node, vmid);
-  return kind.namesAnywhere(file, volid);
-}
-
 function isBeingMade(services: GuestServices, vmid: number): boolean {
-  const { type } = kindOf(services, vmid);
-  const { file } = salvageGuest(services.store, type, services.settings.node, vmid);
-  return ['create', 'clone'].includes(file.properties.lock ?? '');
+  return ['create', 'clone'].includes(lockOf(services, vmid) ?? '');
 }
 
 /** Snapshots of every kind of guest. */
@@ -106,6 +103,7 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
   ): void =>
     undos.on(name, (args) => {
       const vmid = Number(args.vmid);
+      assertNotMoved(services, vmid);
       const operations = guestOwner(services.store, vmid)?.type === 'lxc' ? containerSnapshots : vmSnapshots;
       return undo(operations, vmid, textArg(args, 'name'), args);
     });

@@ -5,23 +5,24 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { textArg, type UndoTable } from '../tasks/undo.ts';
+import { textArg, type UndoContext, type UndoTable } from '../tasks/undo.ts';
 import type { GuestConfigFile } from './config-file.ts';
 import { tryReadGuest, whileUndisturbed } from './copy/copy-undos.ts';
 import { dropVolume } from './copy/volume-switch.ts';
 import type { GuestKind } from './guest-kind.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { guestOwner, removeGuest, writeGuest } from './guest-store.ts';
+import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 import { removeIfThere, volumeExists } from './volumes-of-guest.ts';
 
 /** A guest that is being removed: `{ vmid, volumes }`, the ids of its volumes, a line each. */
 export const settleRemovalUndo = 'guest.settle-removal';
 
 export function removalUndos(undos: UndoTable, services: GuestServices): void {
-  undos.on(settleRemovalUndo, (args) => {
+  undos.on(settleRemovalUndo, (args, context) => {
     const vmid = Number(args.vmid);
     const volumes = textArg(args, 'volumes').split('\n').filter(Boolean);
-    return whileUndisturbed(services, vmid, (kind) => settleRemoval(services, kind, vmid, volumes));
+    return whileUndisturbed(services, vmid, (kind) => settleRemoval(services, kind, vmid, volumes, context));
   });
 }
 
@@ -47,15 +48,20 @@ async function settleRemoval(
   kind: GuestKind,
   vmid: number,
   volumes: readonly string[],
+  context: UndoContext,
 ): Promise<void> {
   if (!guestOwner(services.store, vmid)) return;
+  assertNotMoved(services, vmid);
   const gone: string[] = [];
   // A storage that does not answer has not lost anything.
   for (const volid of volumes) if (!(await volumeExists(services, volid).catch(() => true))) gone.push(volid);
   // Nothing has happened yet: the guest is whole.
   if (gone.length === 0) return;
   try {
-    for (const volid of volumes) if (await removeIfThere(services, volid)) gone.push(volid);
+    for (const volid of volumes) {
+      await removeUnusedVolume(services, volid, context, { vmid });
+      gone.push(volid);
+    }
   } catch (error) {
     await forget(services, kind, vmid, gone);
     throw new RyokanError(

@@ -151,7 +151,7 @@ export async function removeNatBridge(host: NatHost, name?: string, report?: Nat
 
 /** Lets the daemon take back a bridge whose making died with its worker. */
 export function networkUndos(undos: UndoTable, host: NatHost): void {
-  undos.on(natUndo, () => removeNatBridge(host));
+  undos.onLocal(natUndo, () => removeNatBridge(host));
 }
 
 /** This node's NAT bridge as configured; undefined when it has none. */

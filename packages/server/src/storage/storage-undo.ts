@@ -10,7 +10,7 @@ export const stagedFileUndo = 'storage.staged-file';
 
 /** `spool` is the folder of received files. */
 export function storageUndos(table: UndoTable, spool: string): void {
-  table.on(stagedFileUndo, async (args) => {
+  table.onLocal(stagedFileUndo, async (args) => {
     const path = textArg(args, 'path');
     if (!(await isUnfinished(path, spool))) throw new Error(`${path} is no unfinished file`);
     await removeWithLinks(path);

@@ -108,7 +108,7 @@ test('an undo whose process is killed while it runs is run again by the next one
     return new Promise(() => {});
   });
   void killed.runAll(db, 't', () => {});
-  expect(begun).toBe('second');
+  await expect.poll(() => begun).toBe('second');
   const removed: string[] = [];
   const next = new UndoTable();
   next.on('remove', async ({ volid }) => void removed.push(String(volid)));

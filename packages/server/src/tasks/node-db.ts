@@ -43,6 +43,9 @@ export interface LogLine {
 /** Begins the method name of a task that lives in the daemon, see TaskManager.inline. */
 export const inlinePrefix = 'inline.';
 
+/** Precedes the UPID of a deferred undo, so that the record survives when its task clears its undos. */
+export const deferredPrefix = 'deferred:';
+
 type Row = [
   ...[string, string, number, number, number, number | null, string, string, string, string | null],
   ...[string | null],
@@ -178,6 +181,29 @@ export class NodeDb {
 
   removeUndo(seq: number): void {
     this.sql<[number]>('DELETE FROM undos WHERE seq = ?').run(seq);
+  }
+
+  updateUndo(seq: number, upid: string, args: UndoRecord['args']): void {
+    this.sql<SqlValue[]>('UPDATE undos SET upid = ?, args = ? WHERE seq = ?').run(
+      upid,
+      JSON.stringify(args),
+      seq,
+    );
+  }
+
+  /** UPIDs of the tasks that have deferred undos, newest first. */
+  deferredTasks(): string[] {
+    return this.sql<[string], [string]>(
+      'SELECT upid FROM undos WHERE upid GLOB ? GROUP BY upid ORDER BY max(seq) DESC',
+    )
+      .all(`${deferredPrefix}*`)
+      .map(([key]) => key.slice(deferredPrefix.length));
+  }
+
+  undoArgs(upid: string): UndoRecord['args'][] {
+    return this.sql<[string], [string]>('SELECT args FROM undos WHERE upid = ?')
+      .all(upid)
+      .map(([args]) => JSON.parse(args) as UndoRecord['args']);
   }
 
   /** Arguments of all undos of that name, of whatever task. */

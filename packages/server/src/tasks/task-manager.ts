@@ -1,4 +1,6 @@
 /** The daemon's side of tasks: starts them in workers, follows them, and cleans up after dead ones. */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf } from '@ryokan/api/method.ts';
 import { formatUpid } from '@ryokan/api/schema/upid.ts';
@@ -7,13 +9,14 @@ import { demandReal, rehearsed } from '../cluster/rehearsal.ts';
 import { type LinePage, readLines } from '../host/line-file.ts';
 import type { Logger } from '../host/log.ts';
 import { isAlive, processStat } from '../host/procfs.ts';
+import { DeferredUndos } from './deferred-undos.ts';
 import type { LogLine, ToDaemon } from './messages.ts';
-import { inlinePrefix, type NodeDb, type UndoRecord } from './node-db.ts';
+import { deferredPrefix, inlinePrefix, type NodeDb, type UndoRecord } from './node-db.ts';
 import { endGroup } from './process-group.ts';
 import { interrupted, taskError } from './run-task.ts';
 import { removeTaskLog, TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
 import type { TaskFilter, TaskRow, Tasks } from './tasks.ts';
-import type { UndoTable } from './undo.ts';
+import { type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
 import { type Worker, WorkerPool } from './worker-pool.ts';
 
 export interface TaskManagerOptions {
@@ -49,6 +52,8 @@ const trimEvery = 500;
 const adoptWithin = 5000;
 /** Time until another try when the end of a task could not be recorded (ms). */
 const tryAgainAfter = 5000;
+/** How long the daemon's start waits for the undos of interrupted tasks in a cluster. */
+const startupUndoWaitMs = 3000;
 /** Exit status of a task that ended with its daemon. */
 const daemonEnded = msg('task.daemonEnded')`the node was stopped`;
 
@@ -57,9 +62,14 @@ const now = (): number => Math.floor(Date.now() / 1000);
 export class TaskManager implements Tasks {
   private readonly running = new Map<string, Running>();
   private readonly pool: WorkerPool;
+  private readonly deferred: DeferredUndos;
+  private recovery: Promise<void> = Promise.resolve();
   private endedSinceTrim = 0;
 
   constructor(private readonly options: TaskManagerOptions) {
+    this.deferred = new DeferredUndos(options, () =>
+      [...this.running.values()].filter((task) => !task.stop).map((task) => task.row),
+    );
     this.pool = new WorkerPool({
       socket: options.socket,
       command: options.workerCommand,
@@ -81,9 +91,25 @@ export class TaskManager implements Tasks {
       else dead.push(row);
     }
     await this.pool.open();
+    for (const row of dead) this.running.set(row.upid, { row, worker: undefined, waiters: [] });
+    this.recovery = this.recover(dead);
+    // In a cluster the undos wait for other nodes, which may in turn need this daemon.
+    if (this.options.undos.cluster.isClustered)
+      await Promise.race([this.recovery, sleep(startupUndoWaitMs, undefined, { ref: false })]);
+    else await this.recovery;
+    await this.trim();
+  }
+
+  private async recover(dead: readonly TaskRow[]): Promise<void> {
     for (const row of dead) await this.finishDeadTask(row);
     this.watchUnconnected();
-    await this.trim();
+    this.deferred.open();
+  }
+
+  /** Resolves when the undos of all interrupted tasks have run. In a cluster, that requires a quorum. */
+  async undosSettled(): Promise<void> {
+    await this.recovery;
+    await this.deferred.settled();
   }
 
   async start<M extends Method>(
@@ -127,13 +153,20 @@ export class TaskManager implements Tasks {
     }
   }
 
-  /** What was changed in preparation of a task that could not be started. */
-  private async takeBack(undo: readonly UndoRecord[]): Promise<void> {
-    for (const one of [...undo].reverse()) {
-      await this.options.undos
-        .run(one)
-        .catch((error: unknown) => this.options.log.error({ err: error, undo: one.name }, 'undo failed'));
-    }
+  /** Reverts changes that have no task: a synchronous update, or the preparation of a task that could not start. */
+  async takeBack(undo: readonly UndoRecord[]): Promise<void> {
+    const { db, undos, log } = this.options;
+    const key = `daemon:${randomUUID()}`;
+    const records = undoRecords(undo);
+    // Only deferred undos are written to node.db, because a full disk must not prevent the others from running.
+    const deferred: UndoRecord[] = [];
+    const updateUndo: UndoRecords['updateUndo'] = (seq, upid, args) => {
+      records.updateUndo(seq, upid, args);
+      const name = undo[seq]?.name;
+      if (name && upid !== key) deferred.unshift({ name, args });
+    };
+    await undos.runAll({ ...records, updateUndo }, key, (line) => log.warn(String(line)));
+    for (const one of deferred) db.addUndo(`${deferredPrefix}${key}`, one);
   }
 
   /**
@@ -206,6 +239,7 @@ export class TaskManager implements Tasks {
 
   close(): void {
     this.pool.close();
+    this.deferred.close();
     for (const task of [...this.running.values()]) task.stop?.(daemonEnded);
   }
 
@@ -301,7 +335,7 @@ export class TaskManager implements Tasks {
       if (db.task(row.upid)?.endtime === undefined) {
         const writer = new TaskLogWriter(logFolder, row.upid);
         await endGroup(row.pid, row.pstart);
-        await undos.runAll(db, row.upid, (line) => writer.line(line));
+        await undos.runAll(db, row.upid, (line) => writer.line(line), { interrupted: true });
         const status = msg('task.workerEnded')`the worker process ended unexpectedly`;
         writer.line(taskError(status));
         db.endTask(row.upid, status, now());

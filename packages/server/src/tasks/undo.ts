@@ -2,19 +2,61 @@
  * How changes to the host are taken back. The names stand in node.db beside plain arguments, so that the daemon can
  * undo what a dead worker had begun. Each undo must be safe to run twice and when there is nothing to undo.
  */
-import { textOf } from '@ryokan/api/errors.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { NodeDb, UndoRecord } from './node-db.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
+import { deferredPrefix, type NodeDb, type UndoRecord } from './node-db.ts';
 
 export type UndoArgs = UndoRecord['args'];
-export type Undo = (args: UndoArgs) => Promise<void>;
+export type Undo = (args: UndoArgs, context: UndoContext) => Promise<void>;
 
-export type UndoRecords = Pick<NodeDb, 'newestUndo' | 'removeUndo'>;
+export interface UndoContext {
+  /** The task's worker died, or the undo was deferred: other nodes may have taken over its guest since. */
+  readonly interrupted: boolean;
+  /** Waits until this node's configuration is current. If that fails, the undo is deferred. */
+  catchUp(): Promise<void>;
+  /** Stores additional arguments for a retry of this undo. */
+  remember(args: UndoArgs): void;
+}
+
+export interface UndoCluster {
+  readonly isClustered: boolean;
+  /** Rejects with 'unavailable' while there is no quorum. */
+  catchUp(): Promise<void>;
+}
+
+export type UndoRecords = Pick<NodeDb, 'newestUndo' | 'removeUndo' | 'updateUndo'>;
+
+/** Thrown by an undo that deliberately leaves something in place. */
+export class UndoSkipped extends RyokanError {
+  constructor(reason: Text) {
+    super('state', reason);
+  }
+}
+
+export const describeUndo = ({ name, args }: UndoRecord): string =>
+  `${name} ${Object.values(args).join(' ')}`;
+
+const isUnavailable = (error: unknown): boolean =>
+  error instanceof RyokanError && error.code === 'unavailable';
 
 export class UndoTable {
   private readonly undos = new Map<string, Undo>();
 
+  constructor(readonly cluster: UndoCluster = { isClustered: false, catchUp: async () => {} }) {}
+
+  /** Defines an undo that runs only after this node has caught up with the cluster. */
   on(name: string, undo: Undo): void {
+    this.onLocal(name, async (args, context) => {
+      await context.catchUp();
+      await undo(args, context);
+    });
+  }
+
+  /**
+   * Defines an undo that must start without a quorum, such as resuming a paused guest. It has to call `catchUp` before it
+   * changes a storage on the basis of the configuration.
+   */
+  onLocal(name: string, undo: Undo): void {
     if (this.undos.has(name)) throw new Error(`undo '${name}' is defined twice`);
     this.undos.set(name, undo);
   }
@@ -25,39 +67,75 @@ export class UndoTable {
 
   /**
    * Runs the undos of a task, newest first; one that fails is reported and the others still run. A record is deleted after
-   * its undo has run: should this process be killed in between, the next one runs that undo again.
+   * its undo has run: should this process be killed in between, the next one runs that undo again. An undo that needs the
+   * unreachable cluster is deferred; see deferred-undos.ts.
    */
-  async runAll(db: UndoRecords, upid: string, report: (line: AnyText) => void): Promise<void> {
+  async runAll(
+    db: UndoRecords,
+    upid: string,
+    report: (line: AnyText) => void,
+    { interrupted = false } = {},
+  ): Promise<void> {
+    const isRetry = upid.startsWith(deferredPrefix);
+    // After one failure, the older undos are deferred too. That keeps their order and avoids a timeout for each.
+    let outage: unknown;
+    const catchUp = async () => {
+      if (outage) throw outage;
+      await this.cluster.catchUp().catch((error: unknown) => {
+        if (isUnavailable(error)) outage = error;
+        throw error;
+      });
+    };
     for (let undo = db.newestUndo(upid); undo; undo = db.newestUndo(upid)) {
-      const what = `${undo.name} ${Object.values(undo.args).join(' ')}`;
+      const what = describeUndo(undo);
+      let { args } = undo;
+      const { seq } = undo;
+      const remember = (more: UndoArgs) => {
+        args = { ...args, ...more };
+        db.updateUndo(seq, upid, args);
+      };
       try {
-        await this.run(undo);
+        await this.run(undo, { interrupted, catchUp, remember });
         report(msg('task.undone')`reverted: ${what}`);
       } catch (error) {
-        report(msg('task.notUndone')`failed to revert: ${what}: ${textOf(error)}`);
+        // A storage can be unavailable too, which is no reason to retry.
+        if (isUnavailable(error)) await catchUp().catch(() => {});
+        if (isUnavailable(error) && outage) {
+          if (isRetry) return;
+          db.updateUndo(seq, `${deferredPrefix}${upid}`, args);
+          report(msg('task.undoDeferred')`will be reverted when the cluster has a quorum: ${what}`);
+          continue;
+        }
+        if (error instanceof UndoSkipped)
+          report(msg('task.undoSkipped')`not reverted: ${what}: ${textOf(error)}`);
+        else report(msg('task.notUndone')`failed to revert: ${what}: ${textOf(error)}`);
       }
-      db.removeUndo(undo.seq);
+      db.removeUndo(seq);
     }
   }
 
   /** Runs one undo; rejects when it is unknown or fails. */
-  async run(undo: UndoRecord): Promise<void> {
+  async run(
+    undo: UndoRecord,
+    context: UndoContext = { interrupted: false, catchUp: () => this.cluster.catchUp(), remember: () => {} },
+  ): Promise<void> {
     const act = this.undos.get(undo.name);
     if (!act) throw new Error(`no undo named '${undo.name}'`);
-    await act(undo.args);
+    await act(undo.args, context);
   }
 }
 
 /** Undo records in memory, for those who run tasks without a node. */
 export function undoRecords(records: readonly UndoRecord[]): UndoRecords {
-  const left = records.map((record, seq) => ({ ...record, seq }));
+  let left = records.map((record, seq) => ({ ...record, seq, deferred: false }));
   return {
-    newestUndo: () => left.at(-1),
+    newestUndo: () => left.findLast(({ deferred }) => !deferred),
     removeUndo: (seq) => {
-      left.splice(
-        left.findIndex((record) => record.seq === seq),
-        1,
-      );
+      left = left.filter((record) => record.seq !== seq);
+    },
+    updateUndo: (seq, upid, args) => {
+      const deferred = upid.startsWith(deferredPrefix);
+      left = left.map((record) => (record.seq === seq ? { ...record, args, deferred } : record));
     },
   };
 }

@@ -24,7 +24,7 @@ import { renameVolumes } from './rename-volumes.ts';
 const withdrawJoin = 'cluster.withdraw-join';
 
 export function joinUndos(undos: UndoTable, { membership }: Pick<Services, 'membership'>): void {
-  undos.on(withdrawJoin, (args) =>
+  undos.onLocal(withdrawJoin, (args) =>
     membership.withdraw(textArg(args, 'node'), {
       ...{ address: textArg(args, 'address'), port: Number(args.port) },
       fingerprint: textArg(args, 'fingerprint'),

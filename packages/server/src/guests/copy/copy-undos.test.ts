@@ -74,6 +74,6 @@ test('a volume that has gone over stays there', async () => {
 test('the name may belong to another volume of the other guest by now', async () => {
   await configure(200, { scsi0: `${to},size=1G` });
   for (const name of ['100/vm-100-disk-0.raw', '200/vm-200-disk-0.raw']) await writeFile(image(name), name);
-  await settle();
+  await expect(settle()).rejects.toThrow("guest 200 on node 'test1' uses it");
   expect(await images()).toEqual(['100/vm-100-disk-0.raw', '200/vm-200-disk-0.raw']);
 });

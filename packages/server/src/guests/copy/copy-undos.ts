@@ -1,11 +1,12 @@
 /** How copies of disks are taken back when their task fails or dies; see tasks/undo.ts. */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { textArg, type UndoArgs, type UndoTable } from '../../tasks/undo.ts';
+import { textArg, type UndoArgs, type UndoContext, type UndoTable } from '../../tasks/undo.ts';
 import type { GuestKind } from '../guest-kind.ts';
 import { kindOf } from '../guest-kinds.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
-import { removeIfThere, volumeExists } from '../volumes-of-guest.ts';
+import { removeUnusedVolume } from '../undo-volume.ts';
+import { volumeExists } from '../volumes-of-guest.ts';
 import { baseVolumeOf } from './base-volume.ts';
 import { forgetGoneUndo, settleBaseUndo, settleCopyUndo, settleRenameUndo } from './undo-names.ts';
 import { dropVolume, replaceVolume } from './volume-switch.ts';
@@ -24,26 +25,20 @@ export function whileUndisturbed(
 }
 
 export function copyUndos(undos: UndoTable, services: GuestServices): void {
-  const on = (name: string, settle: (kind: GuestKind, vmid: number, args: UndoArgs) => Promise<void>) =>
-    undos.on(name, (args) => {
+  const on = (
+    name: string,
+    settle: (kind: GuestKind, vmid: number, args: UndoArgs, context: UndoContext) => Promise<void>,
+  ) =>
+    undos.on(name, (args, context) => {
       const vmid = Number(args.vmid);
-      return whileUndisturbed(services, vmid, (kind) => settle(kind, vmid, args));
+      return whileUndisturbed(services, vmid, (kind) => settle(kind, vmid, args, context));
     });
-  on(settleCopyUndo, (kind, vmid, args) => settleCopy(services, kind, vmid, textArg(args, 'volid')));
+  on(settleCopyUndo, (_kind, _vmid, args, context) =>
+    removeUnusedVolume(services, textArg(args, 'volid'), context),
+  );
   on(settleBaseUndo, (kind, vmid, args) => settleBase(services, kind, vmid, textArg(args, 'volid')));
   on(forgetGoneUndo, (kind, vmid, args) => forgetGone(services, kind, vmid, textArg(args, 'volid')));
-  on(settleRenameUndo, (kind, vmid, args) => settleRename(services, kind, vmid, args));
-}
-
-export async function settleCopy(
-  services: GuestServices,
-  kind: GuestKind,
-  vmid: number,
-  volid: string,
-): Promise<void> {
-  const guest = tryReadGuest(services, kind, vmid);
-  if (guest && kind.namesAnywhere(guest.file, volid)) return;
-  await removeIfThere(services, volid);
+  on(settleRenameUndo, (kind, vmid, args, context) => settleRename(services, kind, vmid, args, context));
 }
 
 async function settleBase(
@@ -77,24 +72,19 @@ async function settleRename(
   kind: GuestKind,
   vmid: number,
   args: UndoArgs,
+  context: UndoContext,
 ): Promise<void> {
   const [from, to] = [textArg(args, 'from'), textArg(args, 'to')];
   const owner = tryReadGuest(services, kind, vmid);
   if (!owner || !kind.namesAnywhere(owner.file, from) || !(await volumeExists(services, to))) return;
   if (await volumeExists(services, from)) {
     // The rename was cut off in the middle: for a moment the image has both names.
-    await removeUnnamed(services, kind, to);
+    await removeUnusedVolume(services, to, context);
     return;
   }
   const name = from.slice(from.lastIndexOf('/') + 1).replace(/^.*:/, '');
   // The volume can be named after another VMID, which the guest had before its node joined a cluster.
   await services.storage.rename(to, Number(args.formerly ?? vmid), { name });
-}
-
-async function removeUnnamed(services: GuestServices, kind: GuestKind, volid: string): Promise<void> {
-  const { vmid } = await services.storage.info(volid);
-  const owner = vmid === undefined ? undefined : tryReadGuest(services, kind, vmid);
-  if (!owner || !kind.namesAnywhere(owner.file, volid)) await services.storage.remove(volid);
 }
 
 export function tryReadGuest(

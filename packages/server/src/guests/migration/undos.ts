@@ -16,7 +16,7 @@ import {
 const lockPatience = 60_000;
 
 export function migrationUndos(undos: UndoTable, services: GuestServices): void {
-  undos.on(settleDepartureUndo, (args) =>
+  undos.onLocal(settleDepartureUndo, (args) =>
     services.locks.with(`qemu-${args.vmid}`, () => settleDeparture(services, args), {
       timeout: lockPatience,
     }),
@@ -25,10 +25,12 @@ export function migrationUndos(undos: UndoTable, services: GuestServices): void 
     [settleContainerUndo, settleContainer],
     [finishContainerUndo, finishContainer],
   ] as const)
-    undos.on(name, (args) =>
-      services.locks.with(`lxc-${args.vmid}`, () => settle(services, args), { timeout: lockPatience }),
+    undos.on(name, (args, context) =>
+      services.locks.with(`lxc-${args.vmid}`, () => settle(services, args, context), {
+        timeout: lockPatience,
+      }),
     );
-  undos.on(endArrivalUndo, async (args) => {
+  undos.onLocal(endArrivalUndo, async (args) => {
     removeLanding(services.paths, Number(args.vmid));
     forgetKey(services.paths, Number(args.vmid));
   });

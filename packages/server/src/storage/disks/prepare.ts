@@ -22,7 +22,7 @@ const mib = 1024 ** 2;
 const wipedStart = 200 * mib;
 
 export function diskUndos(table: UndoTable): void {
-  table.on(clearUndo, async (args) => clear(textArg(args, 'device')));
+  table.onLocal(clearUndo, async (args) => clear(textArg(args, 'device')));
 }
 
 export async function initializeGpt(

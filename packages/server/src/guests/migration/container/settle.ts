@@ -1,17 +1,21 @@
 /** How interrupted migrations of containers are settled. The configuration decides whose the container is. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { textArg, type UndoArgs } from '../../../tasks/undo.ts';
+import { textArg, type UndoArgs, type UndoContext } from '../../../tasks/undo.ts';
 import type { GuestServices } from '../../guest-services.ts';
 import { changeFile, guestOwner, readGuest, unlocked } from '../../guest-store.ts';
 import { isRunning } from '../../lxc/process.ts';
 import { startContainer } from '../../lxc/start.ts';
-import { removeLeft } from '../departed.ts';
+import { removeUnusedVolume } from '../../undo-volume.ts';
 
 /** How long the new node may take to start a container, or to give it back (ms). */
 const startPatience = 120_000;
 
 /** On the old node: it gets its container back, running as before, or has lost it and removes what that has left. Safe to repeat. */
-export async function settleContainer(services: GuestServices, args: UndoArgs): Promise<void> {
+export async function settleContainer(
+  services: GuestServices,
+  args: UndoArgs,
+  context: UndoContext,
+): Promise<void> {
   const vmid = Number(args.vmid);
   const { store, settings } = services;
   const owner = () => guestOwner(store, vmid)?.node;
@@ -26,8 +30,11 @@ export async function settleContainer(services: GuestServices, args: UndoArgs): 
     } else if (!isLocked(services, vmid)) break;
   }
   const hasMoved = owner() !== undefined && !isLocked(services, vmid);
-  if (hasMoved)
-    await removeLeft(services, textArg(args, 'volids').split(' ').filter(Boolean), logOf(services, vmid));
+  if (!hasMoved) return;
+  const failures: unknown[] = [];
+  for (const volid of textArg(args, 'volids').split(' ').filter(Boolean))
+    await removeUnusedVolume(services, volid, context).catch((error: unknown) => failures.push(error));
+  if (failures.length > 0) throw failures[0];
 }
 
 /** On the new node, when its worker has died: all files of the container are here, so that it starts. Safe to repeat. */

@@ -1,9 +1,18 @@
 /** How copies that QEMU makes of a running guest's disks are taken back when their task fails or dies; see tasks/undo.ts. */
-import { textArg, type UndoArgs, type UndoTable } from '../../../tasks/undo.ts';
-import { settleCopy, tryReadGuest, whileUndisturbed } from '../../copy/copy-undos.ts';
+
+import { msg } from '@ryokan/api/text.ts';
+import {
+  textArg,
+  type UndoArgs,
+  type UndoContext,
+  UndoSkipped,
+  type UndoTable,
+} from '../../../tasks/undo.ts';
+import { tryReadGuest, whileUndisturbed } from '../../copy/copy-undos.ts';
 import { moveToVolume } from '../../copy/volume-switch.ts';
 import type { GuestServices } from '../../guest-services.ts';
 import { type StoredGuest, writeGuest } from '../../guest-store.ts';
+import { removeUnusedVolume } from '../../undo-volume.ts';
 import { driveGraph } from '../block-graph.ts';
 import { requireQemuConfig } from '../config.ts';
 import { namesAnywhere } from '../config-change.ts';
@@ -31,15 +40,17 @@ export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
     whileUndisturbed(services, vmid, async () => {
       if (isRunning(services.paths, vmid)) await withQmp(services, vmid, work);
     });
-  undos.on(endMirrorUndo, (args) => whileRunning(Number(args.vmid), (qmp) => abandon(qmp, mirrorIn(args))));
-  undos.on(resumeUndo, (args) =>
+  undos.onLocal(endMirrorUndo, (args) =>
+    whileRunning(Number(args.vmid), (qmp) => abandon(qmp, mirrorIn(args))),
+  );
+  undos.onLocal(resumeUndo, (args) =>
     whileRunning(Number(args.vmid), async (qmp) => {
       const { status } = await qmp.execute<{ status: string }>('query-status');
       if (status === 'paused') await qmp.execute('cont');
     }),
   );
-  undos.on(settleMoveUndo, (args) =>
-    whileUndisturbed(services, Number(args.vmid), () => settleMove(services, args)),
+  undos.onLocal(settleMoveUndo, (args, context) =>
+    whileUndisturbed(services, Number(args.vmid), () => settleMove(services, args, context)),
   );
 }
 
@@ -48,14 +59,23 @@ const mirrorIn = (args: UndoArgs): Mirror => ({
   nodes: textArg(args, 'nodes').split(' ').filter(Boolean),
 });
 
-async function settleMove(services: GuestServices, args: UndoArgs): Promise<void> {
+async function settleMove(services: GuestServices, args: UndoArgs, context: UndoContext): Promise<void> {
   const [vmid, from, volid] = [Number(args.vmid), textArg(args, 'from'), textArg(args, 'volid')];
   const switched =
     isRunning(services.paths, vmid) &&
     (await withQmp(services, vmid, (qmp) => settleMirror(qmp, textArg(args, 'disk'), mirrorIn(args))));
+  if (switched) context.remember({ switched: 1 });
+  await context.catchUp();
   const guest = tryReadGuest(services, qemuKind, vmid);
   if (!guest || !switched || namesAnywhere(guest.file, volid)) {
-    return settleCopy(services, qemuKind, vmid, volid);
+    // The VM switched to the new volume and stopped while this undo was deferred.
+    if (!switched && args.switched === 1)
+      throw new UndoSkipped(
+        msg(
+          'task.volumeWritten',
+        )`volume '${volid}' was kept because it may contain newer data than '${from}'`,
+      );
+    return removeUnusedVolume(services, volid, context);
   }
   await writeGuest(services.store, guest, moveToVolume(qemuKind, guest.file, from, volid), 'undo');
   await limitAgain(services, guest, textArg(args, 'disk'));

@@ -1,12 +1,15 @@
 /** Suspending a guest to disk: its memory is saved, then QEMU ends. A start brings it back, see wake.ts. */
+
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import type { UndoContext } from '../../../tasks/undo.ts';
 import type { GuestServices } from '../../guest-services.ts';
 import { changeFile, demandUnlocked, readGuest } from '../../guest-store.ts';
+import { removeUnusedVolume } from '../../undo-volume.ts';
 import { demandRunning, endProcess, guestLock, withQmp, withQmpIfRunning } from '../power.ts';
 import { guestProcess } from '../process.ts';
 import { endSaving, runningHardware, saveState } from './save.ts';
-import { makeStateVolume, removeState, stateStorage } from './volume.ts';
+import { makeStateVolume, stateStorage } from './volume.ts';
 import { withoutState } from './wake.ts';
 
 export interface SuspendOptions {
@@ -55,6 +58,7 @@ export async function settleSuspend(
   vmid: number,
   volid: string,
   go: boolean,
+  context: UndoContext,
 ): Promise<void> {
   await services.locks.with(`qemu-${vmid}`, async () => {
     const log = {
@@ -71,7 +75,7 @@ export async function settleSuspend(
       if (qmp) await endSaving(services, vmid, qmp, go);
     });
     if (properties.vmstate === volid) await changeFile(services, vmid, 'undo', withoutState);
-    await removeState(services, volid, log);
+    await removeUnusedVolume(services, volid, context);
   });
 }
 

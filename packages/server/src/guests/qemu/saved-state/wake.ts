@@ -2,10 +2,12 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { UndoContext } from '../../../tasks/undo.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../config-file.ts';
 import { guestEnded } from '../../guest-ended.ts';
 import type { ChangeContext, GuestServices } from '../../guest-services.ts';
 import { changeFile, readGuest, salvageGuest, unlocked } from '../../guest-store.ts';
+import { removeUnusedVolume } from '../../undo-volume.ts';
 import { qemuKind } from '../kind.ts';
 import { withQmpIfRunning } from '../power.ts';
 import { guestProcess, signalProcess, waitForExit } from '../process.ts';
@@ -54,7 +56,12 @@ export async function wakeUp(
 }
 
 /** Undo: the configuration says whether the guest was awake already; then it goes on. Safe to repeat. */
-export async function settleWake(services: GuestServices, vmid: number, volid: string): Promise<void> {
+export async function settleWake(
+  services: GuestServices,
+  vmid: number,
+  volid: string,
+  context: UndoContext,
+): Promise<void> {
   await services.locks.with(`qemu-${vmid}`, async () => {
     const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
     const log = {
@@ -74,6 +81,6 @@ export async function settleWake(services: GuestServices, vmid: number, volid: s
       const state = await qmp?.execute<{ running: boolean }>('query-status');
       if (state && !state.running) await qmp?.execute('cont');
     });
-    await removeState(services, volid, log);
+    await removeUnusedVolume(services, volid, context);
   });
 }

@@ -1,15 +1,18 @@
 /** Snapshots of a virtual machine, with its memory or without. */
+
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import type { UndoContext } from '../../../tasks/undo.ts';
 import type { GuestServices } from '../../guest-services.ts';
 import { readGuest } from '../../guest-store.ts';
 import { type SnapshotRequest, takeSnapshot } from '../../snapshots/snapshot.ts';
+import { removeUnusedVolume } from '../../undo-volume.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
 import { whileFrozen } from '../file-system-freeze.ts';
 import { withQmpIfRunning } from '../power.ts';
 import type { QmpClient } from '../qmp-client.ts';
 import { endSaving, runningHardware, saveState } from '../saved-state/save.ts';
-import { makeStateVolume, removeState, stateStorage } from '../saved-state/volume.ts';
+import { makeStateVolume, stateStorage } from '../saved-state/volume.ts';
 import { prepareSnapshot } from './live.ts';
 import { vmSnapshots } from './operations.ts';
 
@@ -99,12 +102,13 @@ export async function abandonMemory(
   vmid: number,
   name: string,
   volid: string,
+  context: UndoContext,
 ): Promise<void> {
   await services.locks.with(`qemu-${vmid}`, async () => {
     const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
     const section = file.snapshots[name];
     if (section && section.snapstate !== 'prepare') return;
-    await removeState(services, volid, { log: () => {} });
+    await removeUnusedVolume(services, volid, context, { vmid, snapshot: name });
   });
 }
 

@@ -16,6 +16,19 @@ export const task = {
   'task.workerEnded': 'ワーカープロセスが予期せず終了しました',
   'task.undone': '元に戻しました: {0}',
   'task.notUndone': '元に戻せませんでした: {0}: {1}',
+  'task.undoSkipped': '元に戻しませんでした: {0}: {1}',
+  'task.undoDeferred': 'クラスタのクォーラムが回復してから元に戻します: {0}',
+  'task.undoAfterLeave': 'ノードがクラスタから離脱したため、元に戻しませんでした: {0}',
+  'task.notCaughtUp':
+    'このノードはクラスタの最新の設定を読み取れませんでした。クォーラムを確認してください。',
+  'task.guestMoved': 'ゲスト {0} は現在ノード「{1}」にあります。',
+  'task.volumeInUse': 'ボリューム「{0}」は、ノード「{2}」のゲスト {1} が使用しているため残しました。',
+  'task.volumeUseUnknown':
+    'ボリューム「{0}」は、破損している設定「{1}」から参照されている可能性があるため残しました。',
+  'task.volumeOfOtherNode':
+    'ボリューム「{0}」は共有ストレージにあり、ゲスト {1} がノード「{2}」にあるため残しました。不要な場合は削除してください。',
+  'task.volumeWritten':
+    'ボリューム「{0}」には「{1}」より新しいデータが含まれている可能性があるため残しました。',
   'task.copying': 'コピー中',
   'task.checksum': 'チェックサムを計算中',
   'task.restoring': 'リストア中',

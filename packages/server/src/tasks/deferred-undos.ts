@@ -1,0 +1,74 @@
+/** Retries the undos that could not run because the cluster was unreachable. Their records survive a restart in node.db. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { Logger } from '../host/log.ts';
+import { deferredPrefix, type NodeDb } from './node-db.ts';
+import { TaskLogWriter } from './task-log.ts';
+import type { TaskRow } from './tasks.ts';
+import { describeUndo, type UndoTable } from './undo.ts';
+
+const retryIntervalMs = 2000;
+
+interface Options {
+  readonly db: NodeDb;
+  readonly undos: UndoTable;
+  readonly logFolder: string;
+  readonly log: Logger;
+}
+
+export class DeferredUndos {
+  private timer: NodeJS.Timeout | undefined;
+  private closed = false;
+
+  constructor(
+    private readonly options: Options,
+    private readonly workerTasks: () => readonly TaskRow[],
+  ) {}
+
+  open(): void {
+    if (this.closed) return;
+    this.timer = setTimeout(() => {
+      void this.retry()
+        .catch((err: unknown) => this.options.log.error({ err }, 'retrying deferred undos failed'))
+        .finally(() => this.open());
+    }, retryIntervalMs).unref();
+  }
+
+  close(): void {
+    this.closed = true;
+    clearTimeout(this.timer);
+  }
+
+  /** Resolves when no deferred undo is left. Stays pending after `close`. */
+  async settled(): Promise<void> {
+    while (this.closed || this.options.db.deferredTasks().length > 0)
+      await sleep(100, undefined, { ref: false });
+  }
+
+  private async retry(): Promise<void> {
+    const { db, undos, logFolder, log } = this.options;
+    for (const upid of db.deferredTasks()) {
+      const key = `${deferredPrefix}${upid}`;
+      const report = (line: AnyText) =>
+        db.task(upid) ? new TaskLogWriter(logFolder, upid).line(line) : log.info(String(line));
+      if (!undos.cluster.isClustered) {
+        // The node no longer sees the other nodes' guests, so it cannot tell what they use.
+        for (let undo = db.newestUndo(key); undo; undo = db.newestUndo(key)) {
+          report(
+            msg(
+              'task.undoAfterLeave',
+            )`not reverted, because the node has left its cluster: ${describeUndo(undo)}`,
+          );
+          db.removeUndo(undo.seq);
+        }
+      } else if (!this.isBusy(upid, key)) await undos.runAll(db, key, report, { interrupted: true });
+      if (this.closed) return;
+    }
+  }
+
+  /** A newer task of the same guest may have reused a volume name that its configuration does not contain yet. */
+  private isBusy(upid: string, key: string): boolean {
+    const numbers = JSON.stringify(this.options.db.undoArgs(key)).match(/\d+/g) ?? ([] as string[]);
+    return this.workerTasks().some((task) => task.upid === upid || numbers.includes(task.id));
+  }
+}
