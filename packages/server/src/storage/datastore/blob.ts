@@ -8,6 +8,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withMemory } from '../../host/reused-memory.ts';
 import { compress, decompress } from '../../host/zstd.ts';
+import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 
 const magics = {
@@ -76,7 +77,10 @@ export async function decodeBlob(blob: Buffer, key?: DataKey, memory?: Buffer): 
   if (blob.length < begin || crc32(blob.subarray(begin)) !== blob.readUInt32LE(8)) throw damaged();
   const content = sealed ? opened(blob, key) : blob.subarray(begin);
   if (kind === 'plain' || kind === 'sealed') return memory ? copied(content, memory) : content;
-  return decompress(content, memory).catch((cause: unknown) => Promise.reject(damaged(cause)));
+  // The checksum matched, so a failure here (out of memory, for example) does not prove that the stored blob is corrupt.
+  return decompress(content, memory).catch((cause: unknown) =>
+    Promise.reject(new RyokanError('failed', damagedText, { cause })),
+  );
 }
 
 const copied = (content: Buffer, memory: Buffer): Buffer =>
@@ -109,9 +113,5 @@ export const noKey = (cause?: unknown) =>
     { cause },
   );
 
-const damaged = (cause?: unknown) =>
-  new RyokanError(
-    'failed',
-    msg('backup.blobDamaged')`A part of the backup is damaged. Restore another backup`,
-    { cause },
-  );
+const damagedText = msg('backup.blobDamaged')`A part of the backup is damaged. Restore another backup`;
+const damaged = () => new DamageError(damagedText);

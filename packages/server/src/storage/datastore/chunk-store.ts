@@ -5,13 +5,13 @@
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, open, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/exec.ts';
 import { errorCode } from '../../host/files.ts';
 import { withMemory } from '../../host/reused-memory.ts';
 import { beginWriteBack } from '../../host/write-back.ts';
 import { blobParts, decodeBlob, isSealed } from './blob.ts';
+import { DamageError, missingChunk, unlessMissing } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import { digestOf } from './datastore.ts';
 
@@ -109,7 +109,7 @@ export class ChunkStore {
 
   /** The collections that have set chunks aside. */
   async collections(): Promise<string[]> {
-    return readdir(this.trash).catch(() => []);
+    return (await readdir(this.trash).catch(unlessMissing)) ?? [];
   }
 
   /** As it is stored. Rejects when it is missing. */
@@ -117,10 +117,7 @@ export class ChunkStore {
     const look = () => readWhole(this.path(digest), memory).catch(unlessMissing);
     const found = (await look()) ?? (await this.setAside(digest)) ?? (await look());
     if (found) return found;
-    throw new RyokanError(
-      'failed',
-      msg('backup.chunkMissing')`The chunk '${digest}' of the datastore is missing. Restore another backup`,
-    );
+    throw missingChunk(digest);
   }
 
   private async setAside(digest: string): Promise<Buffer | undefined> {
@@ -193,13 +190,7 @@ export async function openChunk(
   const content = await decodeBlob(blob, key, memory);
   const found = await digestOf(content, isSealed(blob) ? key : undefined);
   if (found.toString('hex') === digest) return content;
-  throw new RyokanError(
-    'failed',
+  throw new DamageError(
     msg('backup.chunkDamaged')`The chunk '${digest}' of the datastore is damaged. Restore another backup`,
   );
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (errorCode(error) === 'ENOENT') return undefined;
-  throw error;
 }

@@ -11,9 +11,10 @@
 import { randomUUID } from 'node:crypto';
 import type { Dirent } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
-import { errorCode, writeFileAtomic } from '../../host/files.ts';
+import { dirname, join } from 'node:path';
+import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, collectFile } from './chunk-store.ts';
+import { unlessMissing } from './damage.ts';
 import type { Collected } from './datastore.ts';
 import { digestsIn } from './index-file.ts';
 import { manifestFile } from './manifest.ts';
@@ -57,12 +58,12 @@ async function setAside(store: ChunkStore, signal: AbortSignal | undefined): Pro
   await mkdir(folder, { recursive: true, mode: 0o750 });
   const named = await digestsInUse(store.root, signal);
   const files: string[] = [];
-  for (const group of await readdir(store.chunks).catch(() => [])) {
+  for (const group of (await readdir(store.chunks).catch(unlessMissing)) ?? []) {
     signal?.throwIfAborted();
     for (const name of await readdir(join(store.chunks, group))) {
       const path = join(store.chunks, group, name);
       if (/^[0-9a-f]{64}$/.test(name)) {
-        if (!named.has(name)) await rename(path, join(folder, name)).catch(unlessGone);
+        if (!named.has(name)) await rename(path, join(folder, name)).catch(unlessMissing);
       } else if (name.includes('.tmp_')) files.push(`${group}/${name}`);
     }
   }
@@ -78,7 +79,7 @@ async function writeWaiting(store: ChunkStore, folder: string, files: readonly s
 
 async function complete(store: ChunkStore, name: string, signal?: AbortSignal): Promise<Collected> {
   const folder = join(store.trash, name);
-  const text = await readFile(join(folder, waitingFile), 'utf8').catch(unlessGone);
+  const text = await readFile(join(folder, waitingFile), 'utf8').catch(unlessMissing);
   // A collection that broke off before it knew whom to wait for.
   const waiting = text ? (JSON.parse(text) as Waiting) : await writeWaiting(store, folder, []);
   const present = new Set(await unfinished(store.root));
@@ -90,9 +91,12 @@ async function complete(store: ChunkStore, name: string, signal?: AbortSignal): 
     signal?.throwIfAborted();
     if (digest === waitingFile) continue;
     const path = join(folder, digest);
-    if (named.has(digest)) await rename(path, store.path(digest)).catch(unlessGone);
-    else {
-      bytes += (await stat(path).catch(unlessGone))?.size ?? 0;
+    if (named.has(digest)) {
+      // Without the folder, the rename would fail as if the chunk were gone, and the chunk would be removed below.
+      await mkdir(dirname(store.path(digest)), { recursive: true, mode: 0o750 });
+      await rename(path, store.path(digest)).catch(unlessMissing);
+    } else {
+      bytes += (await stat(path).catch(unlessMissing))?.size ?? 0;
       chunks++;
       await rm(path, { force: true });
     }
@@ -105,7 +109,7 @@ async function complete(store: ChunkStore, name: string, signal?: AbortSignal): 
 async function unfinished(root: string): Promise<string[]> {
   const names: string[] = [];
   for (const name of await snapshotFolders(root))
-    if (!(await stat(join(root, name, manifestFile)).catch(unlessGone))) names.push(name);
+    if (!(await stat(join(root, name, manifestFile)).catch(unlessMissing))) names.push(name);
   return names;
 }
 
@@ -114,22 +118,17 @@ async function digestsInUse(root: string, signal: AbortSignal | undefined): Prom
   const found = new Set<string>();
   const visit = async (folder: string): Promise<void> => {
     signal?.throwIfAborted();
-    const entries: Dirent[] = (await readdir(folder, { withFileTypes: true }).catch(unlessGone)) ?? [];
+    const entries: Dirent[] = (await readdir(folder, { withFileTypes: true }).catch(unlessMissing)) ?? [];
     for (const entry of entries) {
       const path = join(folder, entry.name);
       if (entry.name.startsWith('.')) continue;
       if (entry.isDirectory()) await visit(path);
       else if (/\.[fd]idx$/.test(entry.name)) {
-        const file = await readFile(path).catch(unlessGone);
+        const file = await readFile(path).catch(unlessMissing);
         if (file) for (const digest of digestsIn(file)) found.add(digest.toString('hex'));
       }
     }
   };
   await visit(root);
   return found;
-}
-
-function unlessGone(error: unknown): undefined {
-  if (errorCode(error) === 'ENOENT') return undefined;
-  throw error;
 }

@@ -1,7 +1,7 @@
 /** The formats of a datastore against known values, and what becomes of chunks when backups come, go and die. */
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { run } from '../../host/exec.ts';
@@ -14,6 +14,7 @@ import { FolderDatastore, type NewFolderBackup } from './folder-datastore.ts';
 import { chunkSize, DynamicIndex, digestsIn, FixedIndex, sha256 } from './index-file.ts';
 import { newManifest } from './manifest.ts';
 import { changeManifest, listSnapshots, readManifest, removeSnapshot } from './snapshots.ts';
+import { verifyBackup } from './verify.ts';
 
 let root: string;
 beforeEach(async () => {
@@ -257,4 +258,37 @@ test('a collection that cannot read an index removes nothing', async () => {
   await removeSnapshot(root, first.name);
   await expect(collect(root)).rejects.toThrow(/damaged/);
   expect((await stored()).length).toBe(2);
+});
+
+/** Replaces a file with a symlink loop, so that every access fails with an error other than ENOENT, even for root. */
+async function makeUnreadable(path: string): Promise<void> {
+  await rm(path, { force: true });
+  await symlink(basename(path), path);
+}
+
+test.each(['chunk', 'index'])('verification changes nothing when a %s cannot be read', async (part) => {
+  const backup = await backUp(100, ['one']);
+  await backup.finish();
+  const digest = hash(Buffer.from('one'));
+  await makeUnreadable(part === 'chunk' ? backup.store.path(digest) : join(backup.folder, 'root.tar.didx'));
+  const options = { upid: 'UPID:test', signal: new AbortController().signal, onProgress: () => {} };
+  const opened = await new FolderDatastore(root).open(backup.name);
+  await expect(verifyBackup(opened, options)).rejects.toThrow(/Nothing was changed/);
+  expect(await stored()).toEqual([digest]);
+  expect((await listSnapshots(root))[0]?.verified).toBeUndefined();
+});
+
+test('a backup with an unreadable manifest is not removed as unfinished', async () => {
+  const backup = await backUp(100, ['one']);
+  await backup.finish();
+  await makeUnreadable(join(backup.folder, 'index.json.blob'));
+  await expect(backUp(100, ['two'], 2000)).rejects.toThrow(/ELOOP/);
+  expect(await readdir(backup.folder)).toContain('root.tar.didx');
+});
+
+test('a backup with an unreadable protection marker is not listed as unprotected', async () => {
+  const backup = await backUp(100, ['one']);
+  await backup.finish();
+  await makeUnreadable(join(backup.folder, '.protected'));
+  await expect(listSnapshots(root)).rejects.toThrow(/ELOOP/);
 });

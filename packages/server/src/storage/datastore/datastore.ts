@@ -98,8 +98,8 @@ export interface StoredBackup {
   chunk(digest: string, memory?: Buffer): Promise<Buffer>;
   /** Digests of zeros that a chunk of so many bytes may have. */
   zeros(length: number): readonly string[];
-  /** Puts a damaged chunk aside, so that the next backup stores it anew. */
-  condemn?(digest: string): Promise<void>;
+  /** Moves a corrupt chunk away without deleting it, so that the next backup stores it again. Ignores a missing chunk. */
+  quarantine?(digest: string): Promise<void>;
   /** Notes the result of a verification. */
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;
   close(): void;

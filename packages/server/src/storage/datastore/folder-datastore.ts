@@ -6,6 +6,7 @@ import { errorCode, writeFileAtomic } from '../../host/files.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { collect } from './collect.ts';
+import { unlessMissing } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import type { Collected, Datastore, NewBackup, NewBackupWish, NewIndex, StoredBackup } from './datastore.ts';
 import { type DynamicIndex, type FixedIndex, sha256, uuidOf, zerosDigest } from './index-file.ts';
@@ -181,15 +182,12 @@ class FolderBackup implements StoredBackup {
   }
 
   async blob(name: string): Promise<Buffer | undefined> {
-    const blob = await readFile(this.path(`${name}.blob`)).catch((error: unknown) => {
-      if (errorCode(error) !== 'ENOENT') throw error;
-      return undefined;
-    });
+    const blob = await readFile(this.path(`${name}.blob`)).catch(unlessMissing);
     return blob && decodeBlob(blob, this.store.key);
   }
 
   async index(filename: string): Promise<Buffer> {
-    const file = await readFile(this.path(filename)).catch(() => undefined);
+    const file = await readFile(this.path(filename)).catch(unlessMissing);
     return demandIndex(this.files, filename, file);
   }
 
@@ -201,9 +199,9 @@ class FolderBackup implements StoredBackup {
     return zeroNames(length, this.store.key);
   }
 
-  async condemn(digest: string): Promise<void> {
+  async quarantine(digest: string): Promise<void> {
     const path = this.store.path(digest);
-    await rename(path, `${path}.0.bad`).catch(() => {});
+    await rename(path, `${path}.0.bad`).catch(unlessMissing);
   }
 
   async noteVerification(state: 'ok' | 'failed', upid: string): Promise<void> {

@@ -3,8 +3,8 @@
  * Source of the formats: pbs-datastore/src/fixed_index.rs and dynamic_index.rs of Proxmox Backup Server.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 
 /** Bytes of a chunk of a disk. */
@@ -185,7 +185,4 @@ function bodyOf(file: Buffer, magic: Buffer): Buffer {
 }
 
 const damaged = () =>
-  new RyokanError(
-    'failed',
-    msg('backup.indexDamaged')`The backup's index is damaged. Restore another backup`,
-  );
+  new DamageError(msg('backup.indexDamaged')`The backup's index is damaged. Restore another backup`);

@@ -2,9 +2,9 @@
  * `index.json.blob`: names the files of a backup with their checksums. It comes last: a folder without it is not a backup yet, or
  * not any more. It is never encrypted, so that a backup can be listed without its key.
  */
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
+import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 
 export const manifestFile = 'index.json.blob';
@@ -83,8 +83,7 @@ export async function decodeManifest(blob: Buffer, key?: DataKey): Promise<Manif
   const { signature, unprotected, ...content } = manifest;
   const isOurs = key !== undefined && unprotected?.['key-fingerprint'] === key.fingerprint;
   if (isOurs && signature && signature !== key.sign(canonical(content)))
-    throw new RyokanError(
-      'failed',
+    throw new DamageError(
       msg(
         'backup.signature',
       )`The list of the backup's files does not match its signature. Restore another backup`,
@@ -111,8 +110,7 @@ export function demandIndex(
 ): Buffer {
   const entry = files.find((one) => one.filename === filename);
   if (entry && file?.subarray(32, 64).toString('hex') === entry.csum) return file;
-  throw new RyokanError(
-    'failed',
+  throw new DamageError(
     msg('backup.indexMissing')`The backup is damaged: '${filename}' is missing. Restore another backup`,
   );
 }

@@ -7,11 +7,11 @@ import { Agent, createServer, type IncomingMessage, request, type ServerResponse
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { errorCode } from '../../host/files.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
 import type { ObjectStore, StoredObject } from '../s3/client.ts';
 import { listenForNode, openStream, type StreamAddress } from '../streams/node-stream.ts';
 import { ChunkStore } from './chunk-store.ts';
+import { unlessMissing } from './damage.ts';
 import { partsOfName, snapshotFolders } from './snapshots.ts';
 
 const connections = 4;
@@ -65,18 +65,15 @@ async function objectIn(root: string, key: string): Promise<Buffer | undefined> 
   if (digest) return new ChunkStore(root).blob(digest);
   const [, backup = '', file] = /^(.+)\/(\.?[A-Za-z0-9][A-Za-z0-9._-]*)$/.exec(key) ?? [];
   if (!partsOfName(backup)) return undefined;
-  return readFile(`${root}/${backup}/${file}`).catch((error: unknown) => {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  });
+  return readFile(`${root}/${backup}/${file}`).catch(unlessMissing);
 }
 
 async function objectsIn(root: string, prefix: string): Promise<StoredObject[]> {
   const found: StoredObject[] = [];
   for (const name of await snapshotFolders(root)) {
     if (!`${name}/`.startsWith(prefix)) continue;
-    for (const file of await readdir(`${root}/${name}`).catch(() => [])) {
-      const info = await stat(`${root}/${name}/${file}`).catch(() => undefined);
+    for (const file of (await readdir(`${root}/${name}`).catch(unlessMissing)) ?? []) {
+      const info = await stat(`${root}/${name}/${file}`).catch(unlessMissing);
       if (info?.isFile()) found.push({ key: `${name}/${file}`, size: info.size });
     }
   }

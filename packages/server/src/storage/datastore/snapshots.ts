@@ -7,6 +7,7 @@ import { readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
+import { unlessDamaged, unlessMissing } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import {
   decodeManifest,
@@ -77,14 +78,15 @@ export async function writeManifest(folder: string, manifest: Manifest): Promise
   });
 }
 
-/** Undefined for what is no finished backup. */
+/** Returns undefined if the manifest is missing or corrupt. Rejects on a read error, so that pruning never works from a partial list. */
 export async function snapshotInfo(root: string, name: string): Promise<SnapshotInfo | undefined> {
   const parts = partsOfName(name);
   if (!parts) return undefined;
   const folder = join(root, name);
-  const manifest = await readManifest(folder).catch(() => undefined);
+  const blob = await readFile(join(folder, manifestFile)).catch(unlessMissing);
+  const manifest = blob && (await decodeManifest(blob).catch(unlessDamaged));
   if (!manifest) return undefined;
-  const isProtected = await stat(join(folder, protectedFile)).catch(() => undefined);
+  const isProtected = await stat(join(folder, protectedFile)).catch(unlessMissing);
   return { ...parts, name, ...infoFrom(manifest), protected: isProtected !== undefined };
 }
 
@@ -144,11 +146,8 @@ export async function removeSnapshot(root: string, name: string): Promise<void> 
 
 /** What a backup that has died leaves; a finished one stays. */
 export async function dropUnfinished(root: string, name: string): Promise<void> {
-  const isFinished = await stat(join(root, name, manifestFile)).then(
-    () => true,
-    () => false,
-  );
-  if (!isFinished) await removeSnapshot(root, name);
+  const manifest = await stat(join(root, name, manifestFile)).catch(unlessMissing);
+  if (!manifest) await removeSnapshot(root, name);
 }
 
 export async function protectSnapshot(root: string, name: string, isProtected: boolean): Promise<void> {
@@ -158,6 +157,6 @@ export async function protectSnapshot(root: string, name: string, isProtected: b
 }
 
 async function foldersIn(path: string): Promise<string[]> {
-  const entries: Dirent[] = await readdir(path, { withFileTypes: true }).catch(() => []);
+  const entries: Dirent[] = (await readdir(path, { withFileTypes: true }).catch(unlessMissing)) ?? [];
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }

@@ -1,7 +1,9 @@
-/** Reads all of a deduplicated backup. Damaged chunks are put aside, so that the next backup stores them anew. */
-import { RyokanError } from '@ryokan/api/errors.ts';
+/** Reads all of a deduplicated backup. Corrupt chunks are quarantined, so that the next backup stores them again. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { inLanes } from '../../host/in-lanes.ts';
 import { withMemory } from '../../host/reused-memory.ts';
+import { unlessDamaged } from './damage.ts';
 import type { StoredBackup } from './datastore.ts';
 import { digestsIn } from './index-file.ts';
 
@@ -14,53 +16,72 @@ export interface VerifyOptions {
   readonly onProgress: (fraction: number) => void;
 }
 
-/** What is damaged: names of files of the backup. The result is noted with it. Rejects when its key is missing. */
+/**
+ * Returns the names of the damaged files and records the result with the backup. Rejects without changing anything if a read
+ * fails or the key is missing: the backup may be intact.
+ */
 export async function verifyBackup(
   backup: StoredBackup,
   { upid, signal, onProgress }: VerifyOptions,
 ): Promise<string[]> {
   const { files } = backup;
-  const damaged: string[] = [];
+  const damagedFiles: string[] = [];
+  const damagedChunks = new Set<string>();
   for (const [number, { filename }] of files.entries()) {
-    const read = filename.endsWith('.blob')
-      ? backup.blob(filename.slice(0, -'.blob'.length)).then((data) => data !== undefined)
-      : backup
-          .index(filename)
-          .then((index) =>
-            areWhole(backup, index, signal, (part) => onProgress((number + part) / files.length)),
-          );
-    const isWhole = await read.catch(unlessNoKey);
+    const isIntact = async () => {
+      if (filename.endsWith('.blob'))
+        return (await backup.blob(filename.slice(0, -'.blob'.length))) !== undefined;
+      const index = await backup.index(filename);
+      const found = await findDamagedChunks(backup, index, signal, (part) =>
+        onProgress((number + part) / files.length),
+      );
+      for (const digest of found) damagedChunks.add(digest);
+      return found.length === 0;
+    };
+    const result = await isIntact()
+      .catch(unlessDamaged)
+      .catch((error: unknown) => {
+        signal.throwIfAborted();
+        throw readFailure(filename, error);
+      });
     signal.throwIfAborted();
-    if (!isWhole) damaged.push(filename);
+    if (!result) damagedFiles.push(filename);
   }
-  await backup.noteVerification?.(damaged.length === 0 ? 'ok' : 'failed', upid);
-  return damaged;
+  // The result comes first: it stops the next backup from reusing this backup's indexes.
+  await backup.noteVerification?.(damagedFiles.length === 0 ? 'ok' : 'failed', upid);
+  for (const digest of damagedChunks) await backup.quarantine?.(digest);
+  return damagedFiles;
 }
 
-/** What cannot be decrypted may be in order. */
-function unlessNoKey(error: unknown): false {
-  if (error instanceof RyokanError && error.code === 'unsupported') throw error;
-  return false;
+function readFailure(filename: string, cause: unknown): RyokanError {
+  // The error for a missing key already says what to do.
+  if (cause instanceof RyokanError && cause.code === 'unsupported') return cause;
+  return new RyokanError(
+    'failed',
+    msg(
+      'backup.verifyUnreadable',
+    )`The backup could not be verified because reading '${filename}' failed: ${textOf(cause)}. Nothing was changed. Check the storage, then verify the backup again`,
+    { cause },
+  );
 }
 
-async function areWhole(
+async function findDamagedChunks(
   backup: StoredBackup,
   index: Buffer,
   signal: AbortSignal,
   onProgress: (fraction: number) => void,
-): Promise<boolean> {
+): Promise<string[]> {
   const digests = [...new Set([...digestsIn(index)].map((digest) => digest.toString('hex')))];
-  let [done, isWhole] = [0, true];
+  const damaged: string[] = [];
+  let done = 0;
   await inLanes(digests.length, atOnce, async (number) => {
     signal.throwIfAborted();
     const digest = digests[number] as string;
-    try {
-      await withMemory((memory) => backup.chunk(digest, memory));
-    } catch (error) {
-      isWhole = unlessNoKey(error);
-      await backup.condemn?.(digest);
-    }
+    const isIntact = () =>
+      withMemory((memory) => backup.chunk(digest, memory).then(() => true, unlessDamaged));
+    // A second read rules out corruption in transit.
+    if (!(await isIntact()) && !(await isIntact())) damaged.push(digest);
     onProgress(++done / digests.length);
   });
-  return isWhole;
+  return damaged;
 }

@@ -2,6 +2,7 @@
  * Lists what a `dir` storage holds. Headers of images are remembered by inode, size and time of change, so that a list
  * of thousands of disks needs no look into them.
  */
+
 import type { Dirent, Stats } from 'node:fs';
 import { lstat, readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -15,6 +16,7 @@ import {
   tryParseFileName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { errorCode } from '../../host/files.ts';
+import { unlessMissing } from '../datastore/damage.ts';
 import type { ContentType, VolumeInfo } from '../driver.ts';
 import { type ImageHeader, readImageHeader } from '../image-header.ts';
 import { diskSizeIn } from '../luks.ts';
@@ -108,7 +110,7 @@ export class DirList {
     const isThere = async (ending: string) =>
       beside
         ? beside.has(name.file + ending)
-        : (await lstat(path + ending).catch(() => undefined)) !== undefined;
+        : (await lstat(path + ending).catch(unlessMissing)) !== undefined;
     const notes = (await isThere(notesEnding)) ? await readNotes(path + notesEnding) : undefined;
     return {
       ...info,

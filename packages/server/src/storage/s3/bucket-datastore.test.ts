@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { addChunk } from '../datastore/datastore.ts';
 import { DynamicIndex } from '../datastore/index-file.ts';
+import { verifyBackup } from '../datastore/verify.ts';
 import { BucketDatastore } from './bucket-datastore.ts';
 import { S3Client } from './client.ts';
 
@@ -11,14 +12,19 @@ const objects = new Map<string, Buffer>();
 let server: Server;
 /** Answers of the next requests, before the real ones. */
 let failures: number[] = [];
+/** Replaces the response to every GET request whose URL contains `match`. */
+let fault: { match: string; status: number; body: string } | undefined;
 
 beforeEach(async () => {
   objects.clear();
+  fault = undefined;
   server = createServer(async (request, response) => {
     const parts: Buffer[] = [];
     for await (const part of request) parts.push(part as Buffer);
     const failure = failures.shift();
     if (failure !== undefined) return response.writeHead(failure).end('<Code>Busy</Code>');
+    if (fault && request.method === 'GET' && request.url?.includes(fault.match))
+      return response.writeHead(fault.status).end(fault.body);
     const url = new URL(request.url ?? '', 'http://server');
     const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
     if (url.searchParams.get('list-type') === '2') return response.end(listOf(url.searchParams));
@@ -50,7 +56,7 @@ function listOf(query: URLSearchParams): string {
   );
   const next = part.at(-1)?.replaceAll('&', '&amp;') ?? '';
   const more = keys.length > 2;
-  return `<R>${rows.join('')}<IsTruncated>${more}</IsTruncated><NextContinuationToken>${next}</NextContinuationToken></R>`;
+  return `<ListBucketResult>${rows.join('')}<IsTruncated>${more}</IsTruncated><NextContinuationToken>${next}</NextContinuationToken></ListBucketResult>`;
 }
 
 function datastore(immutableDays = 0): BucketDatastore {
@@ -101,4 +107,51 @@ test('what a backup that has died leaves goes with the next one', async () => {
   expect((await store.list()).length).toBe(1);
   await store.keepFile('ryokan-node-pve1.sealed', Buffer.from('sealed'));
   expect(String(objects.get('a & b/ryokan-node-pve1.sealed'))).toBe('sealed');
+});
+
+const verify = async (store: BucketDatastore, name: string) =>
+  verifyBackup(await store.open(name), {
+    upid: 'UPID:test',
+    signal: new AbortController().signal,
+    onProgress: () => {},
+  });
+
+test.each([
+  [403, 'AccessDenied'],
+  [404, 'NoSuchBucket'],
+])('verification changes nothing when reading a chunk fails with %i %s', async (status, code) => {
+  const store = datastore();
+  const backup = await backUp(store, ['one', 'two']);
+  await backup.finish();
+  const before = new Map(objects);
+  fault = { match: '.chunks/', status, body: `<Code>${code}</Code>` };
+  await expect(verify(store, backup.name)).rejects.toThrow(/Nothing was changed/);
+  expect(objects).toEqual(before);
+});
+
+test('verification quarantines a corrupt chunk instead of deleting it', async () => {
+  const store = datastore();
+  const backup = await backUp(store, ['one']);
+  await backup.finish();
+  const key = [...objects.keys()].find((one) => one.includes('/.chunks/')) ?? '';
+  objects.set(key, Buffer.from('corrupt'));
+  expect(await verify(store, backup.name)).toEqual(['root.pxar.didx']);
+  expect(chunks()).toBe(0);
+  expect(String(objects.get(`a & b/.damaged/${key.slice(-64)}`))).toBe('corrupt');
+});
+
+test('garbage collection removes nothing when the list of backups is incomplete', async () => {
+  const store = datastore();
+  await (await backUp(store, ['one'])).finish();
+  await store.put('.collect', Buffer.from('1'));
+  fault = { match: 'ct%2F', status: 200, body: '<ListBucketResult><IsTruncated>false</IsTruncated>' };
+  await expect(store.collect()).rejects.toThrow(/incomplete/);
+  expect(chunks()).toBe(1);
+});
+
+test('listing fails when a manifest cannot be read', async () => {
+  const store = datastore();
+  await (await backUp(store, ['one'])).finish();
+  fault = { match: 'index.json', status: 403, body: '' };
+  await expect(store.list()).rejects.toThrow(/403/);
 });

@@ -7,6 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { decodeBlob, encodeBlob } from '../datastore/blob.ts';
 import { openChunk } from '../datastore/chunk-store.ts';
+import { missingChunk, unlessDamaged } from '../datastore/damage.ts';
 import type { DataKey } from '../datastore/data-key.ts';
 import type { Collected, Datastore, NewBackup, NewBackupWish, StoredBackup } from '../datastore/datastore.ts';
 import { zeroNames } from '../datastore/folder-datastore.ts';
@@ -85,15 +86,16 @@ export class BucketDatastore implements Datastore {
       chunk: async (digest, memory) => {
         const blob = await this.get(chunkKey(digest));
         if (blob) return openChunk(blob, digest, key, memory);
-        throw new RyokanError(
-          'failed',
-          msg(
-            'backup.chunkMissing',
-          )`The chunk '${digest}' of the datastore is missing. Restore another backup`,
-        );
+        throw missingChunk(digest);
       },
       zeros: (length) => zeroNames(length, key),
-      condemn: (digest) => this.client.remove(this.options.prefix + chunkKey(digest)),
+      quarantine: async (digest) => {
+        const blob = await this.get(chunkKey(digest));
+        if (!blob) return;
+        // S3 cannot rename. The copy is outside `.chunks/`, where garbage collection would remove it.
+        await this.put(`.damaged/${digest}`, blob);
+        await this.client.remove(this.options.prefix + chunkKey(digest));
+      },
       noteVerification: (state, upid) => this.change(name, { verify_state: { state, upid } }),
       close: () => {},
     };
@@ -154,7 +156,8 @@ export class BucketDatastore implements Datastore {
       for (const [name, files] of await this.names(place)) {
         const parts = partsOfName(name);
         if (!parts || !files.has(manifestFile)) continue;
-        const manifest = await this.manifest(name).catch(() => undefined);
+        const blob = await this.get(`${name}/${manifestFile}`);
+        const manifest = blob && (await decodeManifest(blob, this.options.key).catch(unlessDamaged));
         if (manifest)
           found.push({ ...parts, name, ...infoFrom(manifest), protected: files.has(protectedFile) });
       }

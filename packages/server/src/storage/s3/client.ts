@@ -7,7 +7,7 @@ import { Agent as HttpAgent, request as httpRequest } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 
 export interface Bucket {
   /** `https://s3.example.com`, with a port where it has an unusual one. */
@@ -62,8 +62,11 @@ export class S3Client implements ObjectStore {
 
   /** Undefined when it is not there. */
   async get(key: string): Promise<Buffer | undefined> {
-    const { status, body } = await this.send('GET', key, {}, undefined, [200, 404]);
-    return status === 404 ? undefined : body;
+    const answer = await this.send('GET', key, {}, undefined, [200, 404]);
+    if (answer.status === 200) return answer.body;
+    // A missing bucket says nothing about the object.
+    if (answer.body.includes('<Code>NoSuchBucket<')) throw this.failure(reasonOf(answer));
+    return undefined;
   }
 
   async has(key: string): Promise<boolean> {
@@ -90,7 +93,10 @@ export class S3Client implements ObjectStore {
         found.push({ key, size: Number(elementIn(part, 'Size')) });
       }
       token =
-        elementIn(text, 'IsTruncated') === 'true' ? elementIn(text, 'NextContinuationToken') : undefined;
+        elementIn(text, 'IsTruncated') === 'false' ? undefined : elementIn(text, 'NextContinuationToken');
+      // Garbage collection would take the objects that a partial list omits for deleted.
+      if (token === '' || !/<\/(\w+:)?ListBucketResult>\s*$/.test(text))
+        throw this.failure(msg('storage.bucketListIncomplete')`the list of objects is incomplete`);
     }
     return found;
   }
@@ -115,7 +121,7 @@ export class S3Client implements ObjectStore {
     }
   }
 
-  private failure(reason: string, cause?: unknown): RyokanError {
+  private failure(reason: string | Text, cause?: unknown): RyokanError {
     const { bucket } = this.target;
     return new RyokanError(
       'failed',

@@ -1,0 +1,28 @@
+/** Tells proven damage apart from a failed read, which says nothing about the stored data. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { errorCode } from '../../host/files.ts';
+
+/** The storage answered: the data fails its checksum, or it does not exist. */
+export class DamageError extends RyokanError {
+  constructor(message: Text) {
+    super('failed', message);
+  }
+}
+
+export const missingChunk = (digest: string): DamageError =>
+  new DamageError(
+    msg('backup.chunkMissing')`The chunk '${digest}' of the datastore is missing. Restore another backup`,
+  );
+
+/** For `catch`: returns undefined for proven damage and rethrows every other error. */
+export function unlessDamaged(error: unknown): undefined {
+  if (error instanceof DamageError) return undefined;
+  throw error;
+}
+
+/** For `catch`: returns undefined if the file does not exist and rethrows every other error. */
+export function unlessMissing(error: unknown): undefined {
+  if (errorCode(error) === 'ENOENT') return undefined;
+  throw error;
+}
