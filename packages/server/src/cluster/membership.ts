@@ -262,9 +262,10 @@ export class Membership {
 
   /**
    * This node goes on alone, with its guests and the settings that it has; the cluster forgets it and its guests. `force`: without
-   * asking the others, which are gone for good. Returns the path of the configuration as it was.
+   * asking the others, which are gone for good. `recoverable`: guests of other nodes whose configuration this node keeps.
+   * Returns the path of the configuration as it was.
    */
-  async leave(force: boolean): Promise<string> {
+  async leave(force: boolean, recoverable: ReadonlySet<number> = new Set()): Promise<string> {
     const { store, settings } = this.parts;
     const members = this.demandMembers();
     const { [settings.node]: _self, ...others } = members.nodes;
@@ -281,7 +282,7 @@ export class Membership {
         throw error;
       }
     }
-    await store.leave((path) => isOwn(path, store, settings.node));
+    await store.leave((path) => isOwn(path, store, settings.node) || recoverable.has(guestOfDocument(path)));
     await this.forget();
     return backup;
   }
@@ -430,6 +431,10 @@ const isOfCluster = (path: string): boolean =>
   /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-trust\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
     path,
   );
+
+/** Returns the VMID that a guest's configuration, claim or firewall document belongs to, and NaN for other documents. */
+const guestOfDocument = (path: string): number =>
+  Number(/^(?:vmlist|firewall|nodes\/[^/]+\/(?:qemu-server|lxc))\/(\d+)(?:\.fw|\.conf)?$/.exec(path)?.[1]);
 
 /** Whether a node that leaves takes this document with it: not what is about the cluster, other nodes or their guests. */
 function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boolean {

@@ -12,6 +12,7 @@ import { dropVolume } from './copy/volume-switch.ts';
 import type { GuestKind } from './guest-kind.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { guestOwner, removeGuest, writeGuest } from './guest-store.ts';
+import { requestReplicaRemoval } from './replication/jobs.ts';
 import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 import { removeIfThere, volumeExists } from './volumes-of-guest.ts';
 
@@ -40,6 +41,7 @@ export async function removeWithVolumes(
       context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
   }
+  await requestReplicaRemoval(services.store, vmid, context.user);
   await removeGuest(services.store, kind.type, services.settings.node, vmid, context.user);
 }
 
@@ -72,6 +74,7 @@ async function settleRemoval(
       { cause: error },
     );
   }
+  await requestReplicaRemoval(services.store, vmid, 'undo');
   await removeGuest(services.store, kind.type, services.settings.node, vmid, 'undo');
 }
 

@@ -9,7 +9,8 @@ import {
   replicationJobs,
   replicationState,
 } from '../guests/replication/jobs.ts';
-import { removeReplica, sweepReplicas } from '../guests/replication/replica.ts';
+import { markIfOrphaned, markOrphanedReplicas } from '../guests/replication/orphans.ts';
+import { forgetReplica, removeReplica } from '../guests/replication/replica.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 
 export interface ReplicationSchedulerParts {
@@ -20,14 +21,12 @@ export interface ReplicationSchedulerParts {
   readonly run: (id: string) => Promise<void>;
 }
 
-/** Milliseconds between two looks at the jobs, and between two at what is left of removed ones. */
+/** Milliseconds between two looks at the jobs. */
 const every = 5000;
-const sweepEvery = 3600_000;
 
 export class ReplicationScheduler {
   private timer: NodeJS.Timeout | undefined;
   private isBusy = false;
-  private lastSweep = 0;
 
   constructor(private readonly parts: ReplicationSchedulerParts) {}
 
@@ -45,10 +44,7 @@ export class ReplicationScheduler {
     if (this.isBusy || !hasQuorum()) return;
     this.isBusy = true;
     try {
-      if (Date.now() - this.lastSweep > sweepEvery) {
-        this.lastSweep = Date.now();
-        await sweepReplicas(services);
-      }
+      await markOrphanedReplicas(services);
       for (const job of this.due()) await this.parts.run(job.id);
     } catch (error) {
       services.log.warn({ reason: messageOf(error) }, 'replication jobs could not be run');
@@ -57,10 +53,14 @@ export class ReplicationScheduler {
     }
   }
 
-  /** Of a guest that was removed, the target cleans up. */
-  private forget({ id }: ReplicationJob): void {
+  /** Ends a job whose guest is missing. The replica is removed only if the job records that the user asked for it. */
+  private forget({ id, removal }: ReplicationJob): void {
     const { services } = this.parts;
-    removeReplica(services, id)
+    const settleReplica = () => {
+      if (removal === 'full') return removeReplica(services, id);
+      return removal === 'local' ? forgetReplica(services.paths, id) : markIfOrphaned(services, id);
+    };
+    settleReplica()
       .then(() => forgetReplicationJob(services.store, id, 'replication'))
       .catch((error: unknown) =>
         services.log.warn(

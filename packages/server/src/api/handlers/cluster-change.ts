@@ -16,6 +16,9 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { addressesOf } from '../../cluster/members-document.ts';
 import type { Self } from '../../cluster/membership.ts';
 import { readNodeCertificate } from '../../cluster/pki.ts';
+import { guestOwner } from '../../guests/guest-store.ts';
+import { keptReplicaNotices, replicatedGuests } from '../../guests/replication/after-leave.ts';
+import { purgeResource } from '../../ha/documents.ts';
 import { nodeAddress } from '../../host/node-settings.ts';
 import type { Services } from '../../services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -111,10 +114,17 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
           checkDeparture(services, { name: settings.node, how: 'left' }, report),
         );
       task.log(msg('cluster.leaving')`'${settings.node}' leaves the cluster; its guests keep running`);
-      const backup = await membership.leave(force === true);
+      // If the other nodes are lost, the replicas here are the last copies, and recovering them needs the guests' configuration.
+      const recoverable = force ? replicatedGuests(services) : new Set<number>();
+      const backup = await membership.leave(force === true, recoverable);
+      // A single node cannot fence the lost one, so HA would block the start of these guests forever.
+      for (const vmid of recoverable)
+        if (guestOwner(services.store, vmid)?.node !== settings.node)
+          await purgeResource(services.store, vmid, task.user);
       task.log(
         msg('cluster.left')`This node runs alone now. The configuration of the cluster is kept in ${backup}`,
       );
+      for (const notice of keptReplicaNotices(services)) task.log(notice);
     },
   });
 }

@@ -71,9 +71,11 @@ async function describeCopy(
   const left = lost.reduce(withoutSnapshot, file);
   const present: string[] = [];
   for (const volid of volumes) if (await volumeExists(services, volid)) present.push(volid);
+  const described = await namedAsHere(services, kind, left, present);
+  // An orphan may stem from another guest with this VMID, whose disks and snapshots this configuration does not list.
+  if (replica.isOrphaned) return changeFile(services, vmid, 'replication', () => described);
   // Those that were deleted after the last replication.
   for (const volid of present) await removeFromCopy(services, volid, (name) => !(name in left.snapshots));
-  const described = await namedAsHere(services, kind, left, present);
   await changeFile(services, vmid, 'replication', () => described);
   await removeUnnamed(services, vmid, present);
 }

@@ -147,6 +147,15 @@ export async function reverseJob(
   }
 }
 
+/** Records that the user destroyed the guest. Each target removes its replica when it sees the mark, even if it is offline now. */
+export async function requestReplicaRemoval(store: ConfigStore, vmid: number, author: string): Promise<void> {
+  const ids = replicationJobs(store).flatMap((job) => (job.vmid === vmid && !job.removal ? job.id : []));
+  if (ids.length === 0) return;
+  await changeSections(store, replicationCfg, { author }, (sections) =>
+    sections.map((one) => (ids.includes(one.id) ? withValues(one, { remove_job: ['full'] }) : one)),
+  );
+}
+
 /** Forgets a job and its state. */
 export async function forgetReplicationJob(store: ConfigStore, id: string, author: string): Promise<void> {
   await changeSections(store, replicationCfg, { author }, (sections) =>

@@ -16,6 +16,7 @@ import { digestedParts, withSize } from './compared-disk.ts';
 import { type IncrementPart, isMark, readRecords } from './increment.ts';
 import { IncrementFile } from './increment-file.ts';
 import { readLine } from './lines.ts';
+import { assertNoOrphan } from './orphans.ts';
 import {
   commitIncrement,
   isWhole,
@@ -110,6 +111,7 @@ export async function placeVolumes(
   const { vmid, volumes, hadGuest } = offer;
   const { storage, store, settings, paths } = services;
   if (guestOwner(store, vmid)?.node === settings.node) throw new Error(`guest ${vmid} belongs to this node`);
+  await assertNoOrphan(services, vmid);
   const known = readReplica(paths, job);
   const volids = volumes.map(({ volid }) => volid);
   const old = (known?.volumes ?? []).filter((volid) => !volids.includes(volid));

@@ -12,7 +12,6 @@
 import { createReadStream, existsSync, readdirSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '@ryokan/api/errors.ts';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { ByteReader } from '../../host/byte-reader.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
@@ -25,7 +24,7 @@ import { guestOwner } from '../guest-store.ts';
 import { removeIfThere } from '../volumes-of-guest.ts';
 import { applyIncrement } from './apply-increment.ts';
 import { readRecords } from './increment.ts';
-import { type ReplicationJob, replicationJobs, reverseJob } from './jobs.ts';
+import { type ReplicationJob, reverseJob } from './jobs.ts';
 import { type ReplicaSnapshot, replicaSnapshots } from './snapshots.ts';
 import { forgetState, takeBackState } from './tree-snapshots.ts';
 
@@ -43,6 +42,8 @@ export interface Replica {
   readonly trees?: 'syncing' | 'whole';
   /** A migration is making the guest itself of it, and writes to it. */
   readonly isTaken?: boolean;
+  /** Its job or guest disappeared without a removal request. Replication neither overwrites nor removes it: orphans.ts. */
+  readonly isOrphaned?: boolean;
 }
 
 /** How many earlier moments are remembered: the other node may not have heard that a copy was completed. */
@@ -142,7 +143,7 @@ export const forgetReplica = (paths: DataPaths, job: string): Promise<void> =>
 
 /** The guest has moved to the target of its job: what it leaves here is a copy of that moment, and the job goes in the other direction. */
 export async function becomeReplica(
-  { store, paths, locks }: GuestServices,
+  { store, paths, locks, settings }: GuestServices,
   job: ReplicationJob,
   moment: string,
   /** As it was here. */
@@ -153,32 +154,21 @@ export async function becomeReplica(
   await locks.with(`replica-${job.id}`, async () => {
     await writeReplica(paths, job.id, { vmid: job.vmid, moments: [moment], volumes, snapshots });
     const lastSync = Math.floor(Date.now() / 1000);
-    await reverseJob(store, job, { lastSync, lastTry: lastSync, volumes });
+    // The recorded source is stale after a migration via a third node, and would leave this replica without a job.
+    await reverseJob(store, { ...job, source: settings.node }, { lastSync, lastTry: lastSync, volumes });
   });
 }
 
-/** Removes a copy with its volumes. One that has become the guest itself stays for its start, which finishes what is left: adopt.ts. */
+/**
+ * Removes a replica with its volumes; call it only at the user's request. A replica that has become the guest stays until the
+ * guest starts (adopt.ts). An orphaned replica stays too, because the request concerns a later job with the same ID.
+ */
 export async function removeReplica(services: GuestServices, job: string): Promise<void> {
   const { paths, store, settings } = services;
   const replica = readReplica(paths, job);
+  if (replica?.isOrphaned) return;
   if (replica && guestOwner(store, replica.vmid)?.node === settings.node) return;
   if (replica?.trees) await forgetState(services, job, replica.volumes);
   for (const volid of replica?.volumes ?? []) await removeIfThere(services, volid);
   await forgetReplica(paths, job);
-}
-
-/** Removes copies whose jobs are gone or have another target. */
-export async function sweepReplicas(services: GuestServices): Promise<void> {
-  const { paths, store, settings, log, locks } = services;
-  const isWanted = (job: string) =>
-    replicationJobs(store).some(({ id, target }) => id === job && target === settings.node);
-  for (const job of replicasHere(paths)) {
-    // It may just be changing places with the guest.
-    const remove = async () => void (isWanted(job) || (await removeReplica(services, job)));
-    await locks
-      .with(`replica-${job}`, remove)
-      .catch((error: unknown) =>
-        log.warn({ job, reason: messageOf(error) }, 'a copy of a guest could not be removed'),
-      );
-  }
 }

@@ -7,6 +7,8 @@ export const replication = {
   'replication.exists': 'レプリケーションジョブ「{0}」はすでに存在します。',
   'replication.foreignVolume':
     'ボリューム「{0}」はノード「{1}」にすでに存在し、このゲストのコピーではありません。そのノードで削除するか、名前を変更してください。',
+  'replication.keptAfterLeave':
+    'ゲスト {0} のコピーはこのノードに残ります: {1}。不要な場合は、「pvesm free」でボリュームを削除してください。',
   'replication.noCopy': 'ノード「{0}」にディスクのコピーがありません',
   'replication.noGuest': 'ゲスト {0} は存在しません。',
   'replication.noJob': 'レプリケーションジョブ「{0}」は存在しません。',
@@ -17,6 +19,10 @@ export const replication = {
   'replication.notHere': 'レプリケーションジョブ「{1}」のゲスト {0} は、ノード「{2}」にありません。',
   'replication.olderNode':
     'ノード「{0}」のリリースは古く、リンククローンとスナップショットを受け取れません。先にそのノードを更新してください。',
+  'replication.orphanExists':
+    'ノード「{1}」のボリューム「{0}」は以前のレプリケーションジョブから残されたもので、データの最後のコピーである可能性があります。不要な場合は、そのノードで「pvesm free」を実行して削除してください。',
+  'replication.recoverAfterLeave':
+    'ゲスト {0} のコピーはこのノードに残ります: {1}。このコピーからゲストを復旧するには、ノード「{2}」の電源がオフであることを確認してから、「pvecm recover-guests {3} --powered-off 1」を実行してください。',
   'replication.recovered': '{0} {1} は、{2} 分前のコピーから続行します',
   'replication.removed': 'ノード「{1}」にあるゲスト {0} のコピーを削除しました',
   'replication.reversed':
