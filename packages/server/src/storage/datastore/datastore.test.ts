@@ -266,7 +266,7 @@ async function makeUnreadable(path: string): Promise<void> {
   await symlink(basename(path), path);
 }
 
-test.each(['chunk', 'index'])('verification changes nothing when a %s cannot be read', async (part) => {
+test.each(['chunk', 'index'])('verification changes nothing when the %s cannot be read', async (part) => {
   const backup = await backUp(100, ['one']);
   await backup.finish();
   const digest = hash(Buffer.from('one'));
