@@ -26,6 +26,8 @@ test('a forced leave keeps the replica, and the printed command recovers the gue
     { timeout: 60_000, interval: 1000 },
   );
   await source.cli(['ha-manager', 'add', 'vm:100', '--state', 'stopped']);
+  // Gives the target time to start its guard.
+  await sleep(5000);
   await lab('cut', source.name);
   await lab('kill', source.name);
   const output = await target.cli(['pvecm', 'leave', '--force', '1']);
@@ -34,5 +36,7 @@ test('a forced leave keeps the replica, and the printed command recovers the gue
   await sleep(7000);
   await target.cli((/'(pvecm recover-guests .*)'/.exec(output)?.[1] ?? '').split(' '));
   await target.cli(['qm', 'start', '100']);
+  // A guard that still listed the VM would kill it within a second.
+  await sleep(3000);
   expect(await target.cli(['qm', 'status', '100'])).toContain('running');
 }, 300_000);

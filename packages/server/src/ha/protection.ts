@@ -102,7 +102,12 @@ export class Protection {
   private async round(): Promise<void> {
     const { store, paths, settings } = this.services;
     const guests = haGuests(store);
-    if (guests.size === 0 && isGuardRunning(paths)) await this.end('open');
+    if (guests.size === 0 && isGuardRunning(paths)) {
+      // The guard cannot end without the cluster, as after a forced leave, and would keep killing the guests on its old list.
+      this.listed = undefined;
+      await askGuard(paths, 'guests');
+      await this.end('open');
+    }
     if (guests.size === 0 || this.released) {
       this.missing = undefined;
       return;
