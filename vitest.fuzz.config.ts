@@ -3,5 +3,5 @@ import integration from './vitest.integration.config.ts';
 
 /** The long fuzz run; the integration suite has a short one. `./ryokan test fuzz` runs it. */
 const config = mergeConfig(integration, { test: { env: { RYOKAN_FUZZ_CALLS: '20000' } } });
-config.test = { ...config.test, include: ['test/fuzz/**/*.test.ts'] };
+config.test = { ...config.test, include: ['test/stress/fuzz/**/*.test.ts'] };
 export default config;

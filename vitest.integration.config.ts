@@ -8,10 +8,9 @@ export default defineConfig({
   test: {
     include: [
       'test/integration/**/*.test.ts',
-      'test/clients/**/*.test.ts',
-      'test/contract/**/*.test.ts',
-      'test/fuzz/**/*.test.ts',
-      'test/soak/**/*.test.ts',
+      'test/browser/**/*.test.ts',
+      'test/stress/fuzz/**/*.test.ts',
+      'test/stress/soak/**/*.test.ts',
       // The others take minutes: `./ryokan test cluster`.
       'test/cluster/{failover,faults,history}.test.ts',
       'packages/web/test/**/*.test.ts',

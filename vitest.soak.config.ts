@@ -5,5 +5,5 @@ import integration from './vitest.integration.config.ts';
 const config = mergeConfig(integration, {
   test: { env: { RYOKAN_SOAK_SECONDS: process.env.RYOKAN_SOAK_SECONDS ?? '1800' } },
 });
-config.test = { ...config.test, include: ['test/soak/**/*.test.ts'] };
+config.test = { ...config.test, include: ['test/stress/soak/**/*.test.ts'] };
 export default config;

@@ -4,10 +4,10 @@
  */
 import { heldOn } from '@ryokan/server/access/permissions.ts';
 import { parseUserConfig } from '@ryokan/server/access/user-config.ts';
-import { run } from '@ryokan/server/host/exec.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { tokenSession } from '../test/lib/api-session.ts';
-import type { TestNode } from '../test/lib/node.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { tokenSession } from '../test/support/node/api-session.ts';
+import type { TestNode } from '../test/support/node/node.ts';
 import { Helper } from './lib/children.ts';
 import { asDifference, type BenchContext, type Measured, quantile, single, spread } from './lib/figure.ts';
 import { firstVmid, nodeWithGuests } from './lib/guests.ts';

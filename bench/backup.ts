@@ -4,12 +4,12 @@
  */
 import { access, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '@ryokan/server/host/exec.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { startNode, type TestNode } from '../test/lib/node.ts';
-import { qmp } from '../test/lib/qmp.ts';
-import { installRecordGuest } from '../test/lib/record-guest.ts';
-import { sleep, waitFor } from '../test/lib/wait.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { startNode, type TestNode } from '../test/support/node/node.ts';
+import { sleep, waitFor } from '../test/support/node/wait.ts';
+import { qmp } from '../test/support/vm/qmp.ts';
+import { installRecordGuest } from '../test/support/vm/record-guest.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, single, spread } from './lib/figure.ts';
 import { highestMemory } from './lib/processes.ts';
 import { TaskEnds } from './lib/task-ends.ts';

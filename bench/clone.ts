@@ -4,10 +4,10 @@
  */
 import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '@ryokan/server/host/exec.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { startNode, type TestNode } from '../test/lib/node.ts';
-import { sleep } from '../test/lib/wait.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { startNode, type TestNode } from '../test/support/node/node.ts';
+import { sleep } from '../test/support/node/wait.ts';
 import { asDifference, asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { learnCommandLine, type RawGuest } from './lib/raw-guest.ts';
 import { TaskEnds } from './lib/task-ends.ts';

@@ -3,18 +3,18 @@
  * the same call there, the list of all guests beside that of a single node; and what a single node is since there are clusters.
  */
 import { join } from 'node:path';
-import { clusterTls } from '@ryokan/server/cluster/cluster-certificates.ts';
-import { openConfigStore } from '@ryokan/server/cluster/config-store.ts';
-import { EtcdClient } from '@ryokan/server/cluster/etcd-client.ts';
+import { clusterTls } from '@ryokan/server/cluster/pki/cluster-certificates.ts';
+import { openConfigStore } from '@ryokan/server/config-store/config-store.ts';
+import { EtcdClient } from '@ryokan/server/config-store/etcd/client.ts';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
-import { readPidFile } from '@ryokan/server/host/pidfile.ts';
-import { type ApiSession, logIn } from '../test/lib/api-session.ts';
-import { testCacheDir } from '../test/lib/asset-cache.ts';
-import { type ClusterNode, clusterNodes, joinCluster } from '../test/lib/cluster.ts';
-import { startNode } from '../test/lib/node.ts';
-import { firstClusterCommit, oldRelease, oldReleaseMissing } from '../test/lib/old-release.ts';
-import { sleep, waitFor } from '../test/lib/wait.ts';
+import { readPidFile } from '@ryokan/server/host/process/pidfile.ts';
+import { type ClusterNode, clusterNodes, joinCluster } from '../test/support/cluster/cluster.ts';
+import { testCacheDir } from '../test/support/images/asset-cache.ts';
+import { type ApiSession, logIn } from '../test/support/node/api-session.ts';
+import { startNode } from '../test/support/node/node.ts';
+import { firstClusterCommit, oldRelease, oldReleaseMissing } from '../test/support/node/old-release.ts';
+import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { Helper } from './lib/children.ts';
 import { defineClusterGuests } from './lib/cluster-guests.ts';
 import {

@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, BrowserContext, BrowserContextOptions, chromium as Chromium } from 'playwright-core';
-import { HttpClient } from '../test/lib/http-client.ts';
-import type { TestNode } from '../test/lib/node.ts';
+import { HttpClient } from '../test/support/node/http-client.ts';
+import type { TestNode } from '../test/support/node/node.ts';
 import {
   asDifference,
   type BenchContext,

@@ -5,7 +5,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TestNode } from '../test/lib/node.ts';
+import type { TestNode } from '../test/support/node/node.ts';
 import { Helper } from './lib/children.ts';
 import {
   asRatio,

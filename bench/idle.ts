@@ -1,6 +1,6 @@
 /** What Ryokan itself takes of a machine while nobody asks it for anything. */
-import type { TestNode } from '../test/lib/node.ts';
-import { sleep, waitFor } from '../test/lib/wait.ts';
+import type { TestNode } from '../test/support/node/node.ts';
+import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { type BenchContext, type Measured, single } from './lib/figure.ts';
 import { nodeWithGuests } from './lib/guests.ts';
 import { cpuSeconds, memoryOf, nodeProcesses } from './lib/processes.ts';

@@ -4,14 +4,14 @@
  */
 import { copyFile, mkdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MountNamespace } from '@ryokan/server/guests/lxc/mount-namespace.ts';
-import { run } from '@ryokan/server/host/exec.ts';
-import { withUserNamespace } from '@ryokan/server/host/user-namespace.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { writeBusyboxTemplate } from '../test/lib/busybox-template.ts';
-import { debianTemplate } from '../test/lib/debian-template.ts';
-import { startNode, type TestNode } from '../test/lib/node.ts';
-import { sleep, waitFor } from '../test/lib/wait.ts';
+import { MountNamespace } from '@ryokan/server/guests/lxc/volumes/mount-namespace.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { withUserNamespace } from '@ryokan/server/host/process/user-namespace.ts';
+import { writeBusyboxTemplate } from '../test/support/images/busybox-template.ts';
+import { debianTemplate } from '../test/support/images/debian-template.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { startNode, type TestNode } from '../test/support/node/node.ts';
+import { sleep, waitFor } from '../test/support/node/wait.ts';
 import {
   asDifference,
   asRatio,

@@ -6,7 +6,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { projectRoot } from '../test/lib/node.ts';
+import { projectRoot } from '../test/support/node/node.ts';
 import { access } from './access.ts';
 import { backup } from './backup.ts';
 import { clone } from './clone.ts';

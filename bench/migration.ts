@@ -9,6 +9,9 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { chown } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { readTextIfPresent } from '@ryokan/server/host/files.ts';
+import { type DataPaths, dataPaths } from '@ryokan/server/host/paths.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
 import {
   credentials,
   credentialsFor,
@@ -17,14 +20,11 @@ import {
   type KeyUse,
   newKey,
   writeKey,
-} from '@ryokan/server/guests/migration/channel.ts';
-import { run } from '@ryokan/server/host/exec.ts';
-import { readTextIfPresent } from '@ryokan/server/host/files.ts';
-import { type DataPaths, dataPaths } from '@ryokan/server/host/paths.ts';
-import { type ApiSession, logIn } from '../test/lib/api-session.ts';
-import { type ClusterNode, clusterNodes, joinCluster } from '../test/lib/cluster.ts';
-import { QmpConnection } from '../test/lib/qmp.ts';
-import { sleep, waitFor } from '../test/lib/wait.ts';
+} from '@ryokan/server/migration/qemu/channel.ts';
+import { type ClusterNode, clusterNodes, joinCluster } from '../test/support/cluster/cluster.ts';
+import { type ApiSession, logIn } from '../test/support/node/api-session.ts';
+import { sleep, waitFor } from '../test/support/node/wait.ts';
+import { QmpConnection } from '../test/support/vm/qmp.ts';
 import { asDifference, asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { whenQmpAnswers } from './lib/qmp-ready.ts';
 import { commandOf, type RawGuest } from './lib/raw-guest.ts';

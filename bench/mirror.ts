@@ -1,11 +1,11 @@
 /** Moving the disk of a running guest by the API, beside blockdev-mirror of the same disk driven by hand over QMP. */
 import { chown, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '@ryokan/server/host/exec.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { startNode, type TestNode } from '../test/lib/node.ts';
-import { QmpConnection } from '../test/lib/qmp.ts';
-import { sleep, waitFor } from '../test/lib/wait.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { startNode, type TestNode } from '../test/support/node/node.ts';
+import { sleep, waitFor } from '../test/support/node/wait.ts';
+import { QmpConnection } from '../test/support/vm/qmp.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { learnCommandLine, type RawGuest } from './lib/raw-guest.ts';
 import { TaskEnds } from './lib/task-ends.ts';

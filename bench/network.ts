@@ -6,11 +6,11 @@
 import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '@ryokan/server/host/exec.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { writeBusyboxTemplate } from '../test/lib/busybox-template.ts';
-import { createNamespace, type NetworkNamespace } from '../test/lib/network-namespace.ts';
-import { startNode, type TestNode } from '../test/lib/node.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { writeBusyboxTemplate } from '../test/support/images/busybox-template.ts';
+import { createNamespace, type NetworkNamespace } from '../test/support/network/network-namespace.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 
 const rounds = 40;

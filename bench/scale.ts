@@ -1,13 +1,13 @@
 /** Fifteen nodes and 3,000 defined guests on one machine: whether each node sees all of it in time, and what that costs. */
 import { tmpdir, uptime } from 'node:os';
 import { join } from 'node:path';
-import { run } from '@ryokan/server/host/exec.ts';
-import { LabCluster } from '../scripts/lib/lab-cluster.ts';
-import { Machine } from '../scripts/lib/lab-machine.ts';
-import { type ApiSession, logIn } from '../test/lib/api-session.ts';
-import { processesOf } from '../test/lib/machine-processes.ts';
-import { projectRoot } from '../test/lib/node.ts';
-import { sleep, waitFor } from '../test/lib/wait.ts';
+import { LabCluster } from '@ryokan/admin/lab/lab-cluster.ts';
+import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { processesOf } from '../test/support/cluster/machine-processes.ts';
+import { type ApiSession, logIn } from '../test/support/node/api-session.ts';
+import { projectRoot } from '../test/support/node/node.ts';
+import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { Helper } from './lib/children.ts';
 import type { ClusterGuests } from './lib/cluster-guests.ts';
 import { type BenchContext, type Measured, spread } from './lib/figure.ts';

@@ -4,10 +4,10 @@
  */
 
 import { join } from 'node:path';
-import { run } from '@ryokan/server/host/exec.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { startNode, type TestNode } from '../test/lib/node.ts';
-import { QmpConnection } from '../test/lib/qmp.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { startNode, type TestNode } from '../test/support/node/node.ts';
+import { QmpConnection } from '../test/support/vm/qmp.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 

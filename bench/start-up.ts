@@ -1,6 +1,6 @@
 /** `./ryokan up --detach` until the node serves, beside the start of Node.js with nothing to do. */
-import { run } from '@ryokan/server/host/exec.ts';
-import { startNode } from '../test/lib/node.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { startNode } from '../test/support/node/node.ts';
 import { asRatio, type BenchContext, type Measured, spread } from './lib/figure.ts';
 
 const warmRounds = 5;

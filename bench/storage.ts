@@ -4,10 +4,10 @@ import { copyFile, mkdir, readFile, rm, truncate, writeFile } from 'node:fs/prom
 import { createServer } from 'node:https';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { loadCertificate } from '@ryokan/server/cluster/pki.ts';
-import { run } from '@ryokan/server/host/exec.ts';
-import type { ApiSession } from '../test/lib/api-session.ts';
-import { startNode, type TestNode } from '../test/lib/node.ts';
+import { loadCertificate } from '@ryokan/server/cluster/pki/node-certificate.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 

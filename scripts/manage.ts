@@ -1,19 +1,20 @@
 /** `./ryokan <command>`: everything that may need Node.js. The shell script beside package.json starts it. */
-import { build } from './lib/build.ts';
-import { check } from './lib/check.ts';
-import { down } from './lib/down.ts';
-import { writeGenerated } from './lib/generated-files.ts';
-import { ha } from './lib/ha.ts';
-import { lab } from './lib/lab.ts';
-import { restoreConfigCommand } from './lib/restore-config.ts';
-import { restoreNode } from './lib/restore-node.ts';
-import { runBench, runTests } from './lib/run-tests.ts';
-import { installService } from './lib/service.ts';
-import { shutdownGuests } from './lib/shutdown-guests.ts';
-import { status } from './lib/status.ts';
-import { Problem, report } from './lib/terminal.ts';
-import { up } from './lib/up.ts';
-import { witness } from './lib/witness.ts';
+
+import { down } from '@ryokan/admin/commands/down.ts';
+import { ha } from '@ryokan/admin/commands/ha-simulate.ts';
+import { installService } from '@ryokan/admin/commands/install-service.ts';
+import { restoreConfigCommand } from '@ryokan/admin/commands/restore-config.ts';
+import { restoreNode } from '@ryokan/admin/commands/restore-node.ts';
+import { shutdownGuests } from '@ryokan/admin/commands/shutdown-guests.ts';
+import { status } from '@ryokan/admin/commands/status.ts';
+import { up } from '@ryokan/admin/commands/up.ts';
+import { witness } from '@ryokan/admin/commands/witness.ts';
+import { lab } from '@ryokan/admin/lab/lab.ts';
+import { Problem, report } from '@ryokan/admin/terminal.ts';
+import { build } from './build/build.ts';
+import { check } from './check/check.ts';
+import { writeGenerated } from './generate/generated-files.ts';
+import { runBench, runTests } from './test/run-tests.ts';
 
 /** Commands with their functions; each returns the exit code. */
 const commands: Readonly<Record<string, (args: string[]) => Promise<number> | number>> = {

@@ -1,10 +1,10 @@
 /**
- * Prints the interface of a checkout (lib/interface/picture.ts). To keep that of a release, run this in its checkout:
+ * Prints the interface of a checkout (scripts/check/interface/picture.ts). To keep that of a release, run this in its checkout:
  *
  *     node_modules/.bin/esbuild scripts/record-interface.ts --bundle --platform=node --format=esm \
  *       --outfile=dist/scripts/record.js && node dist/scripts/record.js >interface.json
  */
-import { currentInterface } from './lib/interface/current.ts';
+import { currentInterface } from './check/interface/current.ts';
 
 const { shapes, ...rest } = currentInterface();
 const lines = (entries: readonly string[]) => entries.join(',\n');

@@ -1,7 +1,7 @@
 /** Many defined guests in a running cluster, spread over its nodes. */
 import { join } from 'node:path';
-import { clusterTls } from '@ryokan/server/cluster/cluster-certificates.ts';
-import { openConfigStore } from '@ryokan/server/cluster/config-store.ts';
+import { clusterTls } from '@ryokan/server/cluster/pki/cluster-certificates.ts';
+import { openConfigStore } from '@ryokan/server/config-store/config-store.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import type { Role } from './children.ts';
 import { configOf, firstVmid } from './guests.ts';

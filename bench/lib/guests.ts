@@ -1,8 +1,8 @@
 /** Many defined guests at once: their documents go straight into the config store of a node that does not run. */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { openSqliteStore } from '@ryokan/server/cluster/sqlite-store.ts';
-import { startNode, type TestNode } from '../../test/lib/node.ts';
+import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
+import { startNode, type TestNode } from '../../test/support/node/node.ts';
 
 export const firstVmid = 1000;
 

@@ -1,7 +1,7 @@
 /** What the figures were measured on. */
 import { readFileSync } from 'node:fs';
 import { availableParallelism, loadavg, release, totalmem } from 'node:os';
-import { run } from '@ryokan/server/host/exec.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
 
 export interface Machine {
   readonly processor: string;

@@ -1,7 +1,7 @@
 /** The processes of a running node, what they hold in memory and what they compute. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { commandLine, processStat, ticksPerSecond } from '@ryokan/server/host/procfs.ts';
+import { commandLine, processStat, ticksPerSecond } from '@ryokan/server/host/process/procfs.ts';
 
 /** Daemon, gateway and workers; not the guests, which are no part of the cost of Ryokan itself. */
 export function nodeProcesses(daemon: number): number[] {

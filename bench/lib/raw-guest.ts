@@ -1,7 +1,7 @@
 /** What it takes to start a guest by hand: learnt from the process that the product has started. */
 import { readFile } from 'node:fs/promises';
-import { commandLine } from '@ryokan/server/host/procfs.ts';
-import type { TestNode } from '../../test/lib/node.ts';
+import { commandLine } from '@ryokan/server/host/process/procfs.ts';
+import type { TestNode } from '../../test/support/node/node.ts';
 
 export interface RawGuest {
   readonly program: string;

@@ -1,6 +1,6 @@
 /** The moments at which tasks end, told by the node's event stream: asking again and again would be part of the figure. */
 import { request } from 'node:https';
-import type { ApiSession } from '../../test/lib/api-session.ts';
+import type { ApiSession } from '../../test/support/node/api-session.ts';
 
 interface TaskEvent {
   readonly upid?: string;

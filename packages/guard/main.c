@@ -1,5 +1,5 @@
 /*
- * The guard of a node with HA guests. It starts the process that writes the node's heartbeats (packages/server/src/heartbeat.ts)
+ * The guard of a node with HA guests. It starts the process that writes the node's heartbeats (packages/server/src/bin/heartbeat.ts)
  * and hears from it when each successful one was sent. While the last one is younger than the deadline, it feeds the watchdog. After
  * that it kills the HA guests, and goes on feeding only when the kernel says that all of them are gone: other nodes
  * start them as soon as the watchdog must have fired.
@@ -10,7 +10,7 @@
  * ryokan-guard enter ...: see enter.c
  * ryokan-guard test WATCHDOG SECONDS: starts the watchdog and never feeds it, so that it has to reset this machine
  *
- * Requests on the socket, a line each (packages/server/src/cluster/guard.ts):
+ * Requests on the socket, a line each (packages/server/src/cluster/fencing/guard.ts):
  *   guests 100 101!      the HA guests of the cluster; `!`: killing is not enough, the node has to be reset
  *   enter 100            may this guest start here?
  *   status               a line of JSON

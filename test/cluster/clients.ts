@@ -1,8 +1,8 @@
 /** Callers that change and read the same few things through all nodes at once, and keep a record of it. */
-import type { Random } from '../fuzz/random.ts';
-import { type ApiSession, CallError, logIn } from '../lib/api-session.ts';
-import { formOf, jsonOf, type Parameters } from '../lib/http-client.ts';
-import { sleep } from '../lib/wait.ts';
+import type { Random } from '../stress/fuzz/random.ts';
+import { type ApiSession, CallError, logIn } from '../support/node/api-session.ts';
+import { formOf, jsonOf, type Parameters } from '../support/node/http-client.ts';
+import { sleep } from '../support/node/wait.ts';
 import type { Change, Creation, History, Read, Result } from './history.ts';
 
 export interface Endpoint {

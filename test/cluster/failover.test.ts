@@ -7,16 +7,16 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { askGuard } from '../../packages/server/src/cluster/guard.ts';
-import { cgroupMounts } from '../../packages/server/src/host/cgroup.ts';
-import { controlGroupName } from '../../packages/server/src/host/control-group-name.ts';
-import { run } from '../../packages/server/src/host/exec.ts';
+import { askGuard } from '../../packages/server/src/cluster/fencing/guard.ts';
 import { dataPaths } from '../../packages/server/src/host/paths.ts';
-import { LabCluster, type LabNode } from '../../scripts/lib/lab-cluster.ts';
-import { projectRoot } from '../lib/node.ts';
-import { installRecordGuest, readReports, recordFaults, reportTo } from '../lib/record-guest.ts';
-import { sleep, waitFor } from '../lib/wait.ts';
+import { cgroupMounts } from '../../packages/server/src/host/process/cgroup.ts';
+import { controlGroupName } from '../../packages/server/src/host/process/cgroup-name.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { projectRoot } from '../support/node/node.ts';
+import { sleep, waitFor } from '../support/node/wait.ts';
+import { installRecordGuest, readReports, recordFaults, reportTo } from '../support/vm/record-guest.ts';
 import { Victim } from './faults.ts';
 
 const count = Number(process.env.RYOKAN_FAILOVERS ?? 1);

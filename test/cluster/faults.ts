@@ -1,13 +1,13 @@
 /** What can go wrong in a cluster of ./ryokan lab, made for real: killed and halted processes, cut links, a full disk, power losses. */
 import { join } from 'node:path';
-import { commandLine } from '../../packages/server/src/host/procfs.ts';
-import { addressOf, type LabNode } from '../../scripts/lib/lab-cluster.ts';
-import { Machine } from '../../scripts/lib/lab-machine.ts';
-import { inProject } from '../../scripts/lib/terminal.ts';
-import type { Random } from '../fuzz/random.ts';
-import { processesOf } from '../lib/machine-processes.ts';
-import { signal } from '../lib/signal.ts';
-import { sleep } from '../lib/wait.ts';
+import { addressOf, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
+import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
+import { inProject } from '@ryokan/admin/terminal.ts';
+import { commandLine } from '../../packages/server/src/host/process/procfs.ts';
+import type { Random } from '../stress/fuzz/random.ts';
+import { processesOf } from '../support/cluster/machine-processes.ts';
+import { signal } from '../support/node/signal.ts';
+import { sleep } from '../support/node/wait.ts';
 
 export interface Fault {
   readonly name: string;

@@ -2,14 +2,14 @@
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import { LabCluster, type LabNode } from '../../scripts/lib/lab-cluster.ts';
-import { openBrowser, openPage, screenshot } from '../lib/browser.ts';
-import { projectRoot } from '../lib/node.ts';
-import { installRecordGuest } from '../lib/record-guest.ts';
-import { chooseInMenu, logInByForm, pressInDialog } from '../lib/web-ui.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
+import { chooseInMenu, logInByForm, pressInDialog } from '../support/browser/web-ui.ts';
+import { projectRoot } from '../support/node/node.ts';
+import { installRecordGuest } from '../support/vm/record-guest.ts';
 
 const folder = join(tmpdir(), `ryh-${process.pid}`);
 const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));

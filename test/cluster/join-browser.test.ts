@@ -5,13 +5,13 @@
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
+import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import { LabCluster, type LabNode } from '../../scripts/lib/lab-cluster.ts';
-import { Machine } from '../../scripts/lib/lab-machine.ts';
-import { openBrowser, openPage, screenshot } from '../lib/browser.ts';
-import { projectRoot } from '../lib/node.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
+import { projectRoot } from '../support/node/node.ts';
 
 const folder = join(tmpdir(), `ryb-${process.pid}`);
 const lab = (...words: string[]) =>

@@ -5,13 +5,13 @@
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
+import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import { LabCluster, type LabNode } from '../../scripts/lib/lab-cluster.ts';
-import { Machine } from '../../scripts/lib/lab-machine.ts';
-import { logIn } from '../lib/api-session.ts';
-import { projectRoot } from '../lib/node.ts';
-import { sleep } from '../lib/wait.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { logIn } from '../support/node/api-session.ts';
+import { projectRoot } from '../support/node/node.ts';
+import { sleep } from '../support/node/wait.ts';
 
 const folder = join(tmpdir(), `rym-${process.pid}`);
 const lab = (...words: string[]) =>

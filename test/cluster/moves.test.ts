@@ -2,13 +2,13 @@
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
+import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import { LabCluster, type LabNode } from '../../scripts/lib/lab-cluster.ts';
-import { Machine } from '../../scripts/lib/lab-machine.ts';
-import { writeBusyboxTemplate } from '../lib/busybox-template.ts';
-import { projectRoot } from '../lib/node.ts';
-import { waitFor } from '../lib/wait.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
+import { projectRoot } from '../support/node/node.ts';
+import { waitFor } from '../support/node/wait.ts';
 
 const folder = join(tmpdir(), `ryv-${process.pid}`);
 const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));

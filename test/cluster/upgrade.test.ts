@@ -1,13 +1,13 @@
 /** Nodes of two releases in one cluster: upgraded one after the other, while it is used through all of them. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { openConfigStore } from '../../packages/server/src/cluster/config-store.ts';
 import { ownFeatures } from '../../packages/server/src/cluster/features.ts';
 import { readMembers } from '../../packages/server/src/cluster/members-document.ts';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { type ClusterNode, clusterNodes, joinCluster } from '../lib/cluster.ts';
-import { projectRoot } from '../lib/node.ts';
-import { firstClusterCommit, oldRelease, oldReleaseMissing } from '../lib/old-release.ts';
+import { openConfigStore } from '../../packages/server/src/config-store/config-store.ts';
+import { type ClusterNode, clusterNodes, joinCluster } from '../support/cluster/cluster.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { projectRoot } from '../support/node/node.ts';
+import { firstClusterCommit, oldRelease, oldReleaseMissing } from '../support/node/old-release.ts';
 
 const missing = await oldReleaseMissing(firstClusterCommit);
 const [first, second, third, newcomer] = clusterNodes(4) as [

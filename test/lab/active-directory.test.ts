@@ -9,9 +9,9 @@ import {
   base,
   domain,
   startActiveDirectory,
-} from '../lib/active-directory.ts';
-import { type ApiSession, logIn } from '../lib/api-session.ts';
-import { startNode, type TestNode } from '../lib/node.ts';
+} from '../support/access/active-directory.ts';
+import { type ApiSession, logIn } from '../support/node/api-session.ts';
+import { startNode, type TestNode } from '../support/node/node.ts';
 
 const passwordOf = (name: string) => `Secret-${name}-1234`;
 const title = `an Active Directory${activeDirectoryReason ? ` (${activeDirectoryReason})` : ''}`;

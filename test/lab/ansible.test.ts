@@ -1,17 +1,17 @@
 /**
  * Ansible's Proxmox modules (community.general, as Debian ships it) against a running node: each play twice, where the
- * second run must change nothing. The plays stand in test/clients/ansible. Some 80 s: Ansible is slow, therefore in the lab.
+ * second run must change nothing. The plays stand in test/integration/clients/ansible. Some 80 s: Ansible is slow, therefore in the lab.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ExecError, run } from '../../packages/server/src/host/exec.ts';
-import type { ApiSession } from '../lib/api-session.ts';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { writeBusyboxTemplate } from '../lib/busybox-template.ts';
-import { projectRoot, startNode, type TestNode } from '../lib/node.ts';
-import { inGuest } from '../lib/serial-shell.ts';
-import { buildTinyGuest } from '../lib/tiny-guest.ts';
+import { ExecError, run } from '../../packages/server/src/host/process/exec.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
+import { buildTinyGuest } from '../support/images/tiny-guest.ts';
+import type { ApiSession } from '../support/node/api-session.ts';
+import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
+import { inGuest } from '../support/vm/serial-shell.ts';
 
 interface TaskResult {
   readonly changed?: boolean;
@@ -77,7 +77,7 @@ async function play(
   more: Readonly<Record<string, unknown>> = {},
 ): Promise<Map<string, TaskResult>> {
   const variables = { ...facts, ansible_python_interpreter: '/usr/bin/python3', ...more };
-  const file = join(projectRoot, 'test/clients/ansible', `${name}.yml`);
+  const file = join(projectRoot, 'test/integration/clients/ansible', `${name}.yml`);
   const { stdout } = await run(
     '/usr/bin/ansible-playbook',
     ['-i', 'localhost,', '-c', 'local', '-e', JSON.stringify(variables), file],
@@ -107,7 +107,7 @@ async function inventory(): Promise<Inventory> {
   const [user = '', id = ''] = (facts.token ?? '').split('!');
   const { stdout } = await run(
     '/usr/bin/ansible-inventory',
-    ['-i', join(projectRoot, 'test/clients/ansible/inventory.proxmox.yml'), '--list'],
+    ['-i', join(projectRoot, 'test/integration/clients/ansible/inventory.proxmox.yml'), '--list'],
     {
       timeout: 120_000,
       env: {

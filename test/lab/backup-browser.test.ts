@@ -3,14 +3,14 @@ import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promi
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import type { ApiSession } from '../lib/api-session.ts';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { openBrowser, openPage, screenshot } from '../lib/browser.ts';
-import { startNode, type TestNode } from '../lib/node.ts';
-import { buildTinyGuest } from '../lib/tiny-guest.ts';
-import { waitFor } from '../lib/wait.ts';
-import { logInByForm, pressInDialog } from '../lib/web-ui.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
+import { logInByForm, pressInDialog } from '../support/browser/web-ui.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { buildTinyGuest } from '../support/images/tiny-guest.ts';
+import type { ApiSession } from '../support/node/api-session.ts';
+import { startNode, type TestNode } from '../support/node/node.ts';
+import { waitFor } from '../support/node/wait.ts';
 
 let node: TestNode;
 let admin: ApiSession;

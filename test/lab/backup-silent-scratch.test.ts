@@ -5,14 +5,14 @@
 import { chmod, copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import type { ApiSession } from '../lib/api-session.ts';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { startNode, type TestNode } from '../lib/node.ts';
-import { qmp } from '../lib/qmp.ts';
-import { booted, inGuest, onSerial } from '../lib/serial-shell.ts';
-import { buildTinyGuest } from '../lib/tiny-guest.ts';
-import { sleep, waitFor } from '../lib/wait.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { buildTinyGuest } from '../support/images/tiny-guest.ts';
+import type { ApiSession } from '../support/node/api-session.ts';
+import { startNode, type TestNode } from '../support/node/node.ts';
+import { sleep, waitFor } from '../support/node/wait.ts';
+import { qmp } from '../support/vm/qmp.ts';
+import { booted, inGuest, onSerial } from '../support/vm/serial-shell.ts';
 
 let node: TestNode;
 let admin: ApiSession;

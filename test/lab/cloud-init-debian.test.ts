@@ -4,6 +4,12 @@
  * lab. The first boot serves all tests of the agent too.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { buildDebianImage } from '../support/images/debian-image.ts';
+import type { ApiSession } from '../support/node/api-session.ts';
+import { jsonOf } from '../support/node/http-client.ts';
+import { startNode, type TestNode } from '../support/node/node.ts';
+import { waitFor } from '../support/node/wait.ts';
 import {
   type AgentGuest,
   agentChangeTests,
@@ -11,13 +17,7 @@ import {
   agentTests,
   shell,
   untilAgentAnswers,
-} from '../lib/agent-checks.ts';
-import type { ApiSession } from '../lib/api-session.ts';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { buildDebianImage } from '../lib/debian-image.ts';
-import { jsonOf } from '../lib/http-client.ts';
-import { startNode, type TestNode } from '../lib/node.ts';
-import { waitFor } from '../lib/wait.ts';
+} from '../support/vm/agent-checks.ts';
 
 let node: TestNode;
 let admin: ApiSession;

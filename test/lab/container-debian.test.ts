@@ -1,13 +1,13 @@
 /**
  * A Debian with systemd as an unprivileged container, from `ryokan template build` to a clean shutdown. Building it
- * takes minutes, therefore in the lab; lxc.test.ts and its neighbours do the same with busybox.
+ * takes minutes, therefore in the lab; test/integration/containers/lifecycle.test.ts and its neighbours do the same with busybox.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openTerminal } from '../lib/console-client.ts';
-import { type ContainerLab, openContainerLab } from '../lib/containers.ts';
-import { debianMirror, hostDebian } from '../lib/debian-packages.ts';
-import { waitFor } from '../lib/wait.ts';
-import { openWebProxy, type WebProxy } from '../lib/web-proxy.ts';
+import { type ContainerLab, openContainerLab } from '../support/containers/containers.ts';
+import { debianMirror, hostDebian } from '../support/images/debian-packages.ts';
+import { openWebProxy, type WebProxy } from '../support/lab/web-proxy.ts';
+import { waitFor } from '../support/node/wait.ts';
+import { openTerminal } from '../support/vm/console-client.ts';
 
 let lab: ContainerLab;
 let proxy: WebProxy;

@@ -6,14 +6,20 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openBrowser, openPage } from '../lib/browser.ts';
-import { browserHand } from '../lib/container-browser.ts';
-import { type ContainerHand, pctHand, proxmoxerHand, restHand, type Wish } from '../lib/container-hands.ts';
-import { type ContainerLab, mountBtrfs, openContainerLab } from '../lib/containers.ts';
-import { debianTemplate } from '../lib/debian-template.ts';
-import { waitFor } from '../lib/wait.ts';
-import { openWebProxy, type WebProxy } from '../lib/web-proxy.ts';
-import { logInByForm } from '../lib/web-ui.ts';
+import { openBrowser, openPage } from '../support/browser/browser.ts';
+import { browserHand } from '../support/browser/container-browser.ts';
+import { logInByForm } from '../support/browser/web-ui.ts';
+import {
+  type ContainerHand,
+  pctHand,
+  proxmoxerHand,
+  restHand,
+  type Wish,
+} from '../support/containers/container-clients.ts';
+import { type ContainerLab, mountBtrfs, openContainerLab } from '../support/containers/containers.ts';
+import { debianTemplate } from '../support/images/debian-template.ts';
+import { openWebProxy, type WebProxy } from '../support/lab/web-proxy.ts';
+import { waitFor } from '../support/node/wait.ts';
 
 let pool: Awaited<ReturnType<typeof mountBtrfs>> | undefined;
 let lab: ContainerLab;

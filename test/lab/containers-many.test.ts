@@ -1,8 +1,8 @@
 /**
- * 30 containers created and started at once, on raw images. In test/lab for its time; lxc-changes.test.ts does ten.
+ * 30 containers created and started at once, on raw images. In test/lab for its time; test/integration/containers/config-changes.test.ts does ten.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type ContainerLab, openContainerLab } from '../lib/containers.ts';
+import { type ContainerLab, openContainerLab } from '../support/containers/containers.ts';
 
 let lab: ContainerLab;
 const vmids = Array.from({ length: 30 }, (_, i) => 600 + i);

@@ -1,16 +1,16 @@
 /**
- * The main job in the browser with a whole Debian: minutes. The installer's screen is in ../integration/e2e-browser.test.ts,
- * the same Debian by REST in ../integration/e2e-rest.test.ts.
+ * The main job in the browser with a whole Debian: minutes. The installer's screen is in test/browser/first-vm.test.ts,
+ * the same Debian by REST in test/integration/vm/e2e-rest.test.ts.
  */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { openBrowser, openPage, screenshot } from '../lib/browser.ts';
-import { buildDebianImage } from '../lib/debian-image.ts';
-import { expectReachable } from '../lib/guest-checks.ts';
-import { startNode, type TestNode } from '../lib/node.ts';
-import { waitFor } from '../lib/wait.ts';
-import { logInByForm, terminalShows } from '../lib/web-ui.ts';
+import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
+import { logInByForm, terminalShows } from '../support/browser/web-ui.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { buildDebianImage } from '../support/images/debian-image.ts';
+import { startNode, type TestNode } from '../support/node/node.ts';
+import { waitFor } from '../support/node/wait.ts';
+import { expectReachable } from '../support/vm/guest-checks.ts';
 
 let node: TestNode;
 let browser: Browser;

@@ -1,10 +1,10 @@
-/** The main job by the command line, with a whole Debian: minutes. The installer's menu is in ../integration/e2e-cli.test.ts. */
+/** The main job by the command line, with a whole Debian: minutes. The installer's menu is in test/integration/vm/e2e-cli.test.ts. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { buildDebianImage } from '../lib/debian-image.ts';
-import { expectReachable } from '../lib/guest-checks.ts';
-import { startNode, type TestNode } from '../lib/node.ts';
-import { waitFor } from '../lib/wait.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { buildDebianImage } from '../support/images/debian-image.ts';
+import { startNode, type TestNode } from '../support/node/node.ts';
+import { waitFor } from '../support/node/wait.ts';
+import { expectReachable } from '../support/vm/guest-checks.ts';
 
 let node: TestNode;
 

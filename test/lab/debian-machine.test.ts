@@ -5,12 +5,12 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type ApiSession, logIn } from '../lib/api-session.ts';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { writeBusyboxTemplate } from '../lib/busybox-template.ts';
-import { DebianMachine } from '../lib/debian-machine.ts';
-import { jsonOf } from '../lib/http-client.ts';
-import { waitFor } from '../lib/wait.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
+import { DebianMachine } from '../support/lab/debian-machine.ts';
+import { type ApiSession, logIn } from '../support/node/api-session.ts';
+import { jsonOf } from '../support/node/http-client.ts';
+import { waitFor } from '../support/node/wait.ts';
 
 let machine: DebianMachine;
 let admin: ApiSession;

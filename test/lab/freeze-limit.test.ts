@@ -1,6 +1,6 @@
 /** A guest agent that hangs while it freezes file systems. A minute of waiting, so by `./ryokan test lab` only. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { FreezeGuest } from '../lib/freeze-guest.ts';
+import { FreezeGuest } from '../support/vm/freeze-guest.ts';
 
 let guest: FreezeGuest;
 

@@ -2,14 +2,14 @@
 import { mkdtemp, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import { cachedAsset, testCacheDir } from '../lib/asset-cache.ts';
-import { hostDebian } from '../lib/debian-packages.ts';
-import { bundleInside, commandInSystem, KernelLab, systemScript } from '../lib/kernel-lab.ts';
-import { packageFiles } from '../lib/network-machine.ts';
-import { managerPackages } from '../lib/network-managers.ts';
-import { projectRoot } from '../lib/node.ts';
-import { runInUserMode } from '../lib/user-mode-lab.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { cachedAsset, testCacheDir } from '../support/images/asset-cache.ts';
+import { hostDebian } from '../support/images/debian-packages.ts';
+import { bundleInside, commandInSystem, KernelLab, systemScript } from '../support/lab/kernel-lab.ts';
+import { runInUserMode } from '../support/lab/user-mode-lab.ts';
+import { packageFiles } from '../support/network/network-machine.ts';
+import { managerPackages } from '../support/network/network-managers.ts';
+import { projectRoot } from '../support/node/node.ts';
 
 let lab: KernelLab;
 let packages: string;

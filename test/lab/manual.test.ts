@@ -3,16 +3,16 @@ import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import { writeBusyboxTemplate } from '../lib/busybox-template.ts';
-import { mountBtrfs } from '../lib/containers.ts';
-import { manualCommands } from '../lib/manual-commands.ts';
-import { projectRoot, startNode, type TestNode } from '../lib/node.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { mountBtrfs } from '../support/containers/containers.ts';
+import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
+import { manualCommands } from '../support/node/manual-commands.ts';
+import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 
 /** Commands that are not run here, with the reason. The first pattern that fits counts. */
 const notHere: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^sudo .*\b(systemctl|install-service)\b/, 'needs systemd: test/lab/debian-machine.test.ts'],
-  [/^(sudo )?\.\/ryokan lab\b/, 'starts three machines: test/integration/three-nodes.test.ts'],
+  [/^(sudo )?\.\/ryokan lab\b/, 'starts three machines: test/integration/cluster/lab-command.test.ts'],
   [/^sudo |^\.\/ryokan /, 'works on the service of the whole machine: ryokan-command.test.ts'],
   [/^pvecm |\/cluster\/config\/| pve2\b/, 'needs several nodes: test/cluster'],
   [/^pct enter /, 'needs a terminal: consoles.test.ts'],

@@ -1,7 +1,7 @@
-/** 50 starts at once on a small machine. In test/lab because the guests alone take a minute to make; bad-days.test.ts starts 12. */
+/** 50 starts at once on a small machine. In test/lab because the guests alone take a minute to make; test/integration/vm/runtime-faults.test.ts starts 12. */
 import { expect, test } from 'vitest';
-import { startMany } from '../lib/many-starts.ts';
-import { startNode } from '../lib/node.ts';
+import { startNode } from '../support/node/node.ts';
+import { startMany } from '../support/vm/many-starts.ts';
 
 test('50 starts at once: none is lost, and the node answers meanwhile', async () => {
   const node = await startNode();

@@ -3,9 +3,9 @@
  * faults each take half an hour, so this runs by `./ryokan test lab` only.
  */
 import { afterAll, beforeAll, test } from 'vitest';
-import { type Faults, faultActions, prepareFaults } from '../lib/faults.ts';
-import { SnapshotGuest } from '../lib/snapshot-guest.ts';
-import { type OperationName, operations, walk } from '../lib/snapshot-walk.ts';
+import { type Faults, faultActions, prepareFaults } from '../support/node/faults.ts';
+import { SnapshotGuest } from '../support/vm/snapshot-guest.ts';
+import { type OperationName, operations, walk } from '../support/vm/snapshot-walk.ts';
 
 let faults: Faults;
 let guest: SnapshotGuest;

@@ -4,11 +4,11 @@
  */
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/exec.ts';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { bundleInside, KernelLab } from '../lib/kernel-lab.ts';
-import { projectRoot } from '../lib/node.ts';
-import { runTestsInUserMode } from '../lib/user-mode-lab.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { bundleInside, KernelLab } from '../support/lab/kernel-lab.ts';
+import { runTestsInUserMode } from '../support/lab/user-mode-lab.ts';
+import { projectRoot } from '../support/node/node.ts';
 
 const disks = [8, 4, 4, 4];
 const allPassed = /[1-9]\d* passed, 0 failed$/;

@@ -5,14 +5,14 @@
 import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createSubvolume, deleteSubvolume } from '../../packages/server/src/host/btrfs.ts';
-import { run } from '../../packages/server/src/host/exec.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
 import { storageTypes } from '../../packages/server/src/storage/registry.ts';
-import { CephCluster } from '../lib/ceph-cluster.ts';
-import { type DriverDefinition, type KilledSubject, killChecks } from '../lib/driver-kills.ts';
-import { bundleInside } from '../lib/kernel-lab.ts';
-import { copyAmongAll } from '../lib/storage-pairs.ts';
-import { bareHost, storageSubject } from '../lib/storage-subject.ts';
+import { createSubvolume, deleteSubvolume } from '../../packages/server/src/storage/tools/btrfs.ts';
+import { bundleInside } from '../support/lab/kernel-lab.ts';
+import { CephCluster } from '../support/storage/ceph-cluster.ts';
+import { type DriverDefinition, type KilledSubject, killChecks } from '../support/storage/driver-kills.ts';
+import { copyAmongAll } from '../support/storage/storage-pairs.ts';
+import { bareHost, storageSubject } from '../support/storage/storage-subject.ts';
 
 let folder: string;
 let program: string;

@@ -4,16 +4,16 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { guestPicture } from '../lib/browser.ts';
-import { buildDebianImage, debianLoginPrompt } from '../lib/debian-image.ts';
-import { guestAgent } from '../lib/guest-agent.ts';
-import { buildInstallerIso } from '../lib/installer-iso.ts';
-import { colourCount, colourShare, likeness } from '../lib/png.ts';
-import { createPrivateNetwork, type PrivateNetwork } from '../lib/private-network.ts';
-import { type RawQemu, startRawQemu } from '../lib/raw-qemu.ts';
-import { buildTinyGuest } from '../lib/tiny-guest.ts';
-import { waitFor } from '../lib/wait.ts';
+import { guestPicture } from '../support/browser/browser.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { buildDebianImage, debianLoginPrompt } from '../support/images/debian-image.ts';
+import { buildInstallerIso } from '../support/images/installer-iso.ts';
+import { buildTinyGuest } from '../support/images/tiny-guest.ts';
+import { createPrivateNetwork, type PrivateNetwork } from '../support/network/private-network.ts';
+import { waitFor } from '../support/node/wait.ts';
+import { guestAgent } from '../support/vm/guest-agent.ts';
+import { colourCount, colourShare, likeness } from '../support/vm/png.ts';
+import { type RawQemu, startRawQemu } from '../support/vm/raw-qemu.ts';
 
 let directory: string;
 let qemu: RawQemu | undefined;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type ImportMetadata, planImport } from './import-plan.ts';
-import { qemuCreate } from './methods/qemu.ts';
+import { qemuCreate } from './methods/qemu/qemu.ts';
 import { validate } from './validate.ts';
 
 const windows: ImportMetadata = {

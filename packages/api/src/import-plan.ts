@@ -1,6 +1,6 @@
 /** From what an import recognised, and what the caller chose, to the parameters of the call that creates the guest. */
 import type { ResultOf } from './method.ts';
-import type { importMetadata } from './methods/storage-import.ts';
+import type { importMetadata } from './methods/storage/storage-import.ts';
 
 export type ImportMetadata = ResultOf<typeof importMetadata>;
 

@@ -1,18 +1,18 @@
 /** From the words of a command line to its exit code. */
 
 import { nearest } from '@ryokan/api/nearest.ts';
-import { allCommands } from './all-commands.ts';
 import { type ParsedArguments, parseArguments, requireAll } from './arguments.ts';
 import { type CommandSpec, commandOf } from './command.ts';
+import { allCommands } from './commands/all-commands.ts';
+import { commandGroups, localCommands } from './commands/local-commands.ts';
+import { isPveshVerb, parsePvesh, runLs, runPvesh } from './commands/pvesh.ts';
+import { pveshCommands, pveshUsage } from './commands/pvesh-help.ts';
 import { complete } from './completion.ts';
 import { errorText, exitCode, exitCodeOf, UsageError } from './errors.ts';
 import { commandHelp, commonHelp, type DescribedCommand, groupHelp, synopsis } from './help.ts';
 import type { LocalCommand } from './local-command.ts';
-import { commandGroups, localCommands } from './local-commands.ts';
 import type { CliManifest, CliMethod } from './manifest.ts';
-import { isPveshVerb, parsePvesh, runLs, runPvesh } from './pvesh.ts';
-import { pveshCommands, pveshUsage } from './pvesh-help.ts';
-import { outputOptions } from './render.ts';
+import { outputOptions } from './output/render.ts';
 import { runMethod } from './run-method.ts';
 import { dataDirOf, Session } from './session.ts';
 import { isUtf8, type System } from './system.ts';

@@ -1,13 +1,13 @@
 /** Candidates for a half-typed command line: words of commands, options, values, and what the node has. */
 import { isOption } from './arguments.ts';
 import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
+import { commandGroups, localCommands } from './commands/local-commands.ts';
+import { childrenOf, isPveshVerb, methodAt, pathSpec, pveshVerbs } from './commands/pvesh.ts';
 import { filesDirective } from './completion-scripts.ts';
 import { describedCommands } from './help.ts';
-import { commandGroups, localCommands } from './local-commands.ts';
 import type { CliMethod, ParamDef } from './manifest.ts';
 import { paramKey } from './manifest.ts';
-import { childrenOf, isPveshVerb, methodAt, pathSpec, pveshVerbs } from './pvesh.ts';
-import { isRecord, outputOptions } from './render.ts';
+import { isRecord, outputOptions } from './output/render.ts';
 import { dataDirOf, Session } from './session.ts';
 import type { System } from './system.ts';
 

@@ -1,8 +1,8 @@
 /** Help texts: the list of a group's commands, and one command with its parameters. */
 import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
-import { localCommands } from './local-commands.ts';
+import { localCommands } from './commands/local-commands.ts';
 import type { CliHelp, CliManifest, ParamDef, ParamHelp } from './manifest.ts';
-import { wrap } from './width.ts';
+import { wrap } from './output/width.ts';
 
 /** Columns of help where the terminal does not say, and at most: longer lines are hard to read. */
 const defaultColumns = 80;

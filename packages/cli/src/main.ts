@@ -6,8 +6,8 @@ import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { runCli } from './cli.ts';
-import { hostCertificate } from './join-questions.ts';
-import { loginOverNetwork } from './login.ts';
+import { hostCertificate } from './commands/join-questions.ts';
+import { loginOverNetwork } from './commands/login.ts';
 import type { CliHelp, CliManifest } from './manifest.ts';
 import { askLine, askSecret } from './secret-input.ts';
 import type { System } from './system.ts';
@@ -60,7 +60,7 @@ const system: System = {
   env: process.env,
   manifest: once(() => readJson<CliManifest>('cli-manifest.json')),
   help: once(() => readJson<CliHelp>('cli-help.json')),
-  loadYaml: async () => (await import('./yaml-output.ts')).toYaml,
+  loadYaml: async () => (await import('./output/yaml-output.ts')).toYaml,
   connect: (dataDir) => new UnixTransport(join(dataDir, 'run', 'daemon.sock'), loginOf(dataDir)),
   loginOverNetwork: loginOf,
   readText,

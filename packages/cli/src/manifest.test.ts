@@ -1,7 +1,7 @@
 import '@ryokan/api/methods/index.ts';
 import { allMethods } from '@ryokan/api/method.ts';
 import { describe, expect, it } from 'vitest';
-import { localCommands } from './local-commands.ts';
+import { localCommands } from './commands/local-commands.ts';
 import { methodsAt, paramKey, paramsOf } from './manifest.ts';
 import { buildCliManifest } from './manifest-build.ts';
 import { testManifest } from './test-support.ts';

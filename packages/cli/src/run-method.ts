@@ -2,12 +2,12 @@
 import { type ParamValues, type ParsedArguments, requireAll } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
+import { sayAdvice } from './commands/ha-advice.ts';
+import { askForJoin } from './commands/join-questions.ts';
 import { exitCode, UsageError } from './errors.ts';
-import { sayAdvice } from './ha-advice.ts';
-import { askForJoin } from './join-questions.ts';
 import type { CliMethod } from './manifest.ts';
-import { type Presenter, presenterOf } from './presenters.ts';
-import { machineText, resultText } from './render.ts';
+import { type Presenter, presenterOf } from './output/presenters.ts';
+import { machineText, resultText } from './output/render.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
 

@@ -2,7 +2,7 @@
 import type { CommonOption } from './command.ts';
 import { LocalError } from './errors.ts';
 import type { CliManifest } from './manifest.ts';
-import type { OutputOptions } from './render.ts';
+import type { OutputOptions } from './output/render.ts';
 import type { System } from './system.ts';
 import type { Transport } from './transport.ts';
 

@@ -1,5 +1,5 @@
 /** What a command sees of the machine around it; the real one is made in main.ts, tests bring their own. */
-import type { HostCertificate } from './join-questions.ts';
+import type { HostCertificate } from './commands/join-questions.ts';
 import type { CliHelp, CliManifest } from './manifest.ts';
 import type { Transport } from './transport.ts';
 
@@ -10,7 +10,7 @@ export interface System {
   readonly loadYaml: () => Promise<(value: unknown) => string>;
   /** The API of the node whose state stands in `dataDir`. */
   readonly connect: (dataDir: string) => Transport;
-  /** When the login over a network began that the command is used in, as in login.ts. */
+  /** When the login over a network began that the command is used in, as in commands/login.ts. */
   readonly loginOverNetwork: (dataDir: string) => number | undefined;
   /** Content of a small file; undefined when it is not there. */
   readonly readText: (path: string) => string | undefined;

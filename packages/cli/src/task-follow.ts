@@ -3,8 +3,8 @@
  * and the status themselves are what counts, so a lost stream or a restarted daemon only makes it slower.
  */
 import { exitCode, LocalError } from './errors.ts';
+import { printable, textWidth } from './output/width.ts';
 import type { Session } from './session.ts';
-import { printable, textWidth } from './width.ts';
 
 export interface TaskEnd {
   /** `OK`, `WARNINGS: 2` or the error. */

@@ -198,7 +198,7 @@ export async function runTest(argv: readonly string[], options: TestRun = {}): P
     env: { LANG: 'C.UTF-8', RYOKAN_DATA: '/data' },
     manifest: () => built.manifest,
     help: () => built.help,
-    loadYaml: async () => (await import('./yaml-output.ts')).toYaml,
+    loadYaml: async () => (await import('./output/yaml-output.ts')).toYaml,
     connect: () => new UnixTransport(socket ?? '/nonexistent/daemon.sock'),
     loginOverNetwork: () => undefined,
     readText: (path) => (path === '/data/node.json' ? '{"node":"pve1"}' : undefined),

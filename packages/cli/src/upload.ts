@@ -5,7 +5,7 @@ import { tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
 import type { ParamValues, ParsedArguments } from './arguments.ts';
 import { exitCode, LocalError, UsageError } from './errors.ts';
 import { type LocalCommand, single } from './local-command.ts';
-import { machineText } from './render.ts';
+import { machineText } from './output/render.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
 

@@ -98,7 +98,7 @@ describe('with 1,000 guests', () => {
   });
 });
 
-// Pages that a single node has too are looked at in test/integration/web-pages.test.ts.
+// Pages that a single node has too are looked at in test/browser/pages.test.ts.
 test.each(['ha', 'replication'])('the tables of %s have room on a phone', async (tab) => {
   await withServer(20, async (server) => {
     const { page } = await open(server, `/datacenter/${tab}`, phone);

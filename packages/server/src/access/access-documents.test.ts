@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { MemoryStore } from '../cluster/memory-store.ts';
-import { rehearsable, rehearse } from '../cluster/rehearsal.ts';
+import { rehearsable, rehearse } from '../config-store/dry-run.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { readUserConfig, userCfg } from './access-documents.ts';
 
 it('reads users once for each state of them, also of one that is only tried', async () => {

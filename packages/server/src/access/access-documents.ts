@@ -1,6 +1,7 @@
 /** The documents of access control in the config store: cached reading, and changes to several of them at once. */
-import { isRehearsal } from '../cluster/rehearsal.ts';
-import { type ConfigStore, ConflictError } from '../cluster/store.ts';
+import { isRehearsal } from '../config-store/dry-run.ts';
+import { type ConfigStore, ConflictError } from '../config-store/store.ts';
+import { formatTokenSecrets, parseTokenSecrets, type TokenSecrets } from './auth/token-secrets.ts';
 import { formatTfaConfig, parseTfaConfig, type TfaConfig } from './second-factor/tfa-config.ts';
 import {
   type EndedSessions,
@@ -9,7 +10,6 @@ import {
   parseEndedSessions,
   sessionsCfg,
 } from './sessions/ended-sessions.ts';
-import { formatTokenSecrets, parseTokenSecrets, type TokenSecrets } from './token-secrets.ts';
 import { copyUserConfig, parseUserConfig, type UserConfig, type UserConfigView } from './user-config.ts';
 import { formatUserConfig } from './user-config-text.ts';
 

@@ -2,14 +2,14 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../cluster/memory-store.ts';
-import type { Doc } from '../cluster/store.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import type { Doc } from '../config-store/store.ts';
 import { createLogger } from '../host/log.ts';
 import { type DataPaths, dataPaths } from '../host/paths.ts';
 import { editAccess, shadowCfg, tokenCfg, userCfg } from './access-documents.ts';
 import { type AccessService, createAccessService } from './access-service.ts';
-import { changeToken, createToken } from './api-token.ts';
-import { hasInitialPassword } from './initial-password.ts';
+import { changeToken, createToken } from './auth/api-token.ts';
+import { hasInitialPassword } from './auth/initial-password.ts';
 import { initializeAccess } from './initialize.ts';
 import { splitUserId } from './realms/realm.ts';
 import { changeUser, createUser, removeUser, setPassword } from './users.ts';

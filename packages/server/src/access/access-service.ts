@@ -5,7 +5,7 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { membersPath } from '../cluster/members-document.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type {
@@ -17,10 +17,12 @@ import type {
   LoginResult,
 } from './access-control.ts';
 import { readTfaConfig, readTokenSecrets, readUserConfig, userCfg } from './access-documents.ts';
+import { obstacleOf } from './auth/account-status.ts';
+import { currentKeys, signingKeyPath } from './auth/cluster-keys.ts';
+import { LoginLimit } from './auth/login-limit.ts';
+import { type Clock, type TicketContent, Tickets } from './auth/ticket.ts';
+import { readApiToken, secretMatches } from './auth/token-secrets.ts';
 import { capabilities } from './capabilities.ts';
-import { currentKeys, signingKeyPath } from './cluster-keys.ts';
-import { LoginLimit } from './login-limit.ts';
-import { obstacleOf } from './obstacle.ts';
 import { groupsOf, heldEverywhere, heldOn } from './permissions.ts';
 import { knownSpelling, realmDriver, splitUserId, type Verdict } from './realms/realm.ts';
 import { findRealm } from './realms/realm-config.ts';
@@ -33,8 +35,6 @@ import {
 } from './second-factor/second-factors.ts';
 import { factorsOf } from './second-factor/tfa-config.ts';
 import { type Origin, Sessions } from './sessions/sessions.ts';
-import { type Clock, type TicketContent, Tickets } from './ticket.ts';
-import { readApiToken, secretMatches } from './token-secrets.ts';
 import { rootUser } from './user-config.ts';
 
 export interface AccessServiceOptions {

@@ -1,7 +1,7 @@
 /** The access control list: who has which role on which path. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess, readUserConfig } from './access-documents.ts';
 import { normalizeAclPath } from './acl-path.ts';
 import { demandRightsChange } from './delegation.ts';

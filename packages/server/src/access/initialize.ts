@@ -1,11 +1,11 @@
 /** First start: key files, the users root@pam and admin@pve, and a random password for the latter. */
 import { randomInt } from 'node:crypto';
-import { type ConfigStore, ConflictError } from '../cluster/store.ts';
+import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { formatShadow, shadowCfg, userCfg } from './access-documents.ts';
-import { ensureTicketKeys } from './keys.ts';
-import { hashPassword } from './password.ts';
+import { ensureTicketKeys } from './auth/keys.ts';
+import { hashPassword } from './auth/password.ts';
 import { domainsCfg } from './realms/realm-config.ts';
 import { aclNode, entriesOf, newUser, parseUserConfig } from './user-config.ts';
 import { formatUserConfig } from './user-config-text.ts';

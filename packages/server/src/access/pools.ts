@@ -4,7 +4,7 @@
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess, readUserConfig } from './access-documents.ts';
 import { demandRightsChange } from './delegation.ts';
 import { heldOn } from './permissions.ts';

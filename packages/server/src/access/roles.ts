@@ -2,7 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess } from './access-documents.ts';
 import { demandRightsChange } from './delegation.ts';
 import { isBuiltinRole, type UserConfig, type UserConfigView } from './user-config.ts';

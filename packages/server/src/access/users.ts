@@ -1,10 +1,10 @@
 /** Users and groups: making, changing and removing them with everything that hangs on them. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { type AccessState, editAccess, readUserConfig } from './access-documents.ts';
+import { hashPassword } from './auth/password.ts';
 import { demandManage, demandRightsChange } from './delegation.ts';
-import { hashPassword } from './password.ts';
 import { realmDriver, splitUserId } from './realms/realm.ts';
 import { requireRealm } from './realms/realm-config.ts';
 import { endAllOf } from './sessions/ended-sessions.ts';

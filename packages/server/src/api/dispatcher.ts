@@ -8,23 +8,23 @@ import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import type { Identity } from '../access/access-control.ts';
 import { rootUser } from '../access/user-config.ts';
-import type { Passes } from '../cluster/pass.ts';
-import { VmidAssigner } from '../guests/next-vmid.ts';
-import type { Services } from '../services.ts';
-import { AnonymousLimit } from './anonymous-limit.ts';
+import type { Passes } from '../cluster/rpc/forwarding-token.ts';
+import { VmidAssigner } from '../guests/core/next-vmid.ts';
+import type { Services } from '../guests/core/services.ts';
+import { AnonymousLimit } from './anonymous-rate-limit.ts';
 import type { AuditTrail, Trail } from './audit-trail.ts';
 import { authorize } from './authorize.ts';
 import { createCall } from './call.ts';
 import { dryRun, takeDryRun } from './dry-run.ts';
 import type { Forwarder } from './forward.ts';
-import type { Redirection } from './ha-redirect.ts';
 import { type Call, demandThisNode, type Entry, type HandlerTable, Reply } from './handler-table.ts';
+import type { Redirection } from './handlers/ha/ha-redirect.ts';
 import type { IdempotentCalls } from './idempotency.ts';
-import { instead } from './instead.ts';
 import { failure, type HttpReply, jsonType, type StreamSource, success } from './reply.ts';
 import { credentialsOf, mergeParams, parseBody, parseUrl, type RequestHead } from './request.ts';
 import { Router } from './router.ts';
 import { clearedCookie, wantsCookie } from './session-cookie.ts';
+import { instead } from './unsupported-operations.ts';
 
 /** Handlers of streaming and console methods return one of these. */
 export class StreamReply {

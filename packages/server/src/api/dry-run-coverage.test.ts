@@ -1,7 +1,7 @@
 /** Every changing method answers a dry run with more than its rights and parameters, or stands here with the reason. */
 import { expect, test } from 'vitest';
-import { sharedHandlers } from '../composition.ts';
-import type { DaemonServices } from '../daemon-services.ts';
+import { sharedHandlers } from '../daemon/composition.ts';
+import type { DaemonServices } from './daemon-services.ts';
 import { type Entry, HandlerTable } from './handler-table.ts';
 import { daemonHandlers } from './handlers/index.ts';
 

@@ -2,19 +2,19 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Method } from '@ryokan/api/method.ts';
-import { groupDelete, userDelete, userUpdate } from '@ryokan/api/methods/access.ts';
+import { groupDelete, userDelete, userUpdate } from '@ryokan/api/methods/access/access.ts';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { userCfg } from '../access/access-documents.ts';
-import { ensureTicketKeys } from '../access/keys.ts';
+import { ensureTicketKeys } from '../access/auth/keys.ts';
 import { parseUserConfig } from '../access/user-config.ts';
 import { formatUserConfig } from '../access/user-config-text.ts';
-import { MemoryStore } from '../cluster/memory-store.ts';
-import { rehearsable } from '../cluster/rehearsal.ts';
+import { rehearsable } from '../config-store/dry-run.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
 import { createCall } from './call.ts';
 import { dryRun } from './dry-run.ts';
 import type { Entry } from './handler-table.ts';
-import { accessApi } from './handlers/access-api.fixture.ts';
+import { accessApi } from './handlers/access/access-api.fixture.ts';
 
 /** lead manages group team; com is in it and in another one, whose people and rules lead does not see. */
 const users = `user:lead@pve:1:0::::::

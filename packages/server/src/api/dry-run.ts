@@ -11,12 +11,12 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readUserConfig } from '../access/access-documents.ts';
-import { type DocumentChange, type Rehearsed, rehearse } from '../cluster/rehearsal.ts';
-import type { Services } from '../services.ts';
+import { type DocumentChange, type Rehearsed, rehearse } from '../config-store/dry-run.ts';
+import type { Services } from '../guests/core/services.ts';
+import { changedLines } from '../util/line-diff.ts';
 import { authorize } from './authorize.ts';
 import { type Call, demandThisNode, type Entry } from './handler-table.ts';
-import { changedLines } from './line-diff.ts';
-import { readableLines } from './readable-lines.ts';
+import { readableLines } from './policy/readable-lines.ts';
 
 const parameter = 'dry-run';
 

@@ -1,13 +1,13 @@
 /**
  * Calls for another node of the cluster: this node has identified the caller, the other one checks rights and parameters
- * itself. A short-lived pass names the caller (cluster/pass.ts). The gateway carries request and answer
+ * itself. A short-lived pass names the caller (cluster/rpc/forwarding-token.ts). The gateway carries request and answer
  * (gateway/node-relay.ts); only calls of this node's command line go through the daemon.
  */
 import type { Method } from '@ryokan/api/method.ts';
 import type { Membership } from '../cluster/membership.ts';
-import { askNode, connectTimeout } from '../cluster/node-request.ts';
-import type { Passes, PassHolder } from '../cluster/pass.ts';
-import { type Destination, type NodeIdentity, passHeader } from '../host/node-agent.ts';
+import type { Passes, PassHolder } from '../cluster/rpc/forwarding-token.ts';
+import { askNode, connectTimeout } from '../cluster/rpc/node-request.ts';
+import { type Destination, type NodeIdentity, passHeader } from '../host/net/peer-https-agent.ts';
 import type { HttpReply } from './reply.ts';
 import type { RequestHead } from './request.ts';
 

@@ -67,7 +67,7 @@ export class Reply {
 
 /**
  * A whole answer that stands ready: the JSON text of the envelope, `{"data":…}`. With `name` the very same buffer is
- * going to be sent again until something changes; host/kept-bodies.ts says what that is for.
+ * going to be sent again until something changes; host/ipc/response-cache.ts says what that is for.
  */
 export class ReadyReply {
   readonly body: Buffer;
@@ -99,7 +99,7 @@ export type CallHandler<M extends Method> = (
 export type TaskPreparation = readonly UndoRecord[] | void;
 
 /**
- * For dry runs: writes to the store what the handler would, and tells by `rehearsed` (cluster/rehearsal.ts) what it
+ * For dry runs: writes to the store what the handler would, and tells by `rehearsed` (config-store/dry-run.ts) what it
  * would do besides. What it throws blocks the call. Of a task it runs after `check`.
  */
 export type Plan<M extends Method> = (params: ParamsOf<M>, call: Call) => void | Promise<void>;

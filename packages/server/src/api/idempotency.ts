@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { KeptAnswers } from '../tasks/kept-answers.ts';
+import type { KeptAnswers } from '../tasks/idempotency-store.ts';
 import { type HttpReply, jsonType } from './reply.ts';
 
 const lifetime = 24 * 3600;

@@ -2,9 +2,9 @@
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import type { ChangeContext } from '../guests/guest-services.ts';
-import { hotplugProblem, type Problems } from '../guests/live-outcome.ts';
-import type { Services } from '../services.ts';
+import { hotplugProblem, type Problems } from '../guests/core/config/hotplug-result.ts';
+import type { ChangeContext } from '../guests/core/guest-services.ts';
+import type { Services } from '../guests/core/services.ts';
 import type { UndoRecord } from '../tasks/node-db.ts';
 import type { Call } from './handler-table.ts';
 

@@ -2,7 +2,7 @@
 import { errorBody } from '@ryokan/api/error-body.ts';
 import { httpStatus, RyokanError } from '@ryokan/api/errors.ts';
 import { viewerFile } from '@ryokan/api/schema/viewer-file.ts';
-import type { Destination } from '../host/node-agent.ts';
+import type { Destination } from '../host/net/peer-https-agent.ts';
 import { PictureReply, ReadyReply, Reply, type ReplyHeaders } from './handler-table.ts';
 
 /** Writes a body in pieces until the caller goes away or the source ends. */
@@ -26,7 +26,7 @@ export interface HttpReply extends ReplyHeaders {
   readonly fileName?: string;
   /** Instead of the body: the name of a file in the spool, which is removed when it has been sent. */
   readonly file?: string;
-  /** The body is going to be sent again: the gateway may keep it by this name, see host/kept-bodies.ts. */
+  /** The body is going to be sent again: the gateway may keep it by this name, see host/ipc/response-cache.ts. */
   readonly keepAs?: string | undefined;
 }
 

@@ -27,7 +27,7 @@ export interface RequestHead {
   /** The headers Host and User-Agent. */
   readonly host?: string | undefined;
   readonly agent?: string | undefined;
-  /** Another node of the cluster calls on behalf of a user: see cluster/pass.ts. */
+  /** Another node of the cluster calls on behalf of a user: see cluster/rpc/forwarding-token.ts. */
   readonly pass?: string | undefined;
   /** SHA-256 of the certificate that the client has shown: only nodes are asked for one. */
   readonly certificate?: string | undefined;

@@ -4,11 +4,11 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { readGuest } from '../guests/core/guest-store.ts';
+import type { Services } from '../guests/core/services.ts';
 import { guestsByType } from '../guests/guest.ts';
-import type { GuestServices } from '../guests/guest-services.ts';
-import { readGuest } from '../guests/guest-store.ts';
 import { writeFileAtomic } from '../host/files.ts';
-import type { Services } from '../services.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
 import { demandProtectable } from '../storage/protection-limit.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -19,8 +19,8 @@ import { notesFrom } from './notes.ts';
 import type { BackupSettings } from './options.ts';
 import { markedBackups, pruneBackups } from './prune.ts';
 import type { GuestResult } from './report.ts';
+import { startAgain, startAgainUndo } from './restart-guest.ts';
 import type { BackupGuest } from './run.ts';
-import { startAgain, startAgainUndo } from './start-again.ts';
 import { type BackupWish, two, writeArchive, writeSnapshot } from './write-backup.ts';
 
 export async function backupGuest(

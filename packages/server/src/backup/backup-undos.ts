@@ -1,14 +1,14 @@
 /** How what a backup changes at a guest is taken back when its task fails or dies; see tasks/undo.ts. */
 import type { AnyText } from '@ryokan/api/text.ts';
-import { whileUndisturbed } from '../guests/copy/copy-undos.ts';
-import { guestOwner } from '../guests/guest-store.ts';
-import type { Services } from '../services.ts';
+import { whileUndisturbed } from '../guests/core/copy/copy-undos.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
+import type { Services } from '../guests/core/services.ts';
+import { endMoment, endMomentUndo } from '../guests/qemu/point-in-time/fleecing.ts';
 import { dropUnfinished } from '../storage/datastore/snapshots.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import { releaseGuest, unlockUndo } from './guest-lock.ts';
-import { startAgain, startAgainUndo } from './start-again.ts';
-import { dropGuest, dropGuestUndo } from './temporary-guest.ts';
-import { endMoment, endMomentUndo } from './vm/moment.ts';
+import { startAgain, startAgainUndo } from './restart-guest.ts';
+import { dropGuest, dropGuestUndo } from './restore/temporary-guest.ts';
 import { snapshotUndo } from './write-backup.ts';
 
 export function backupUndos(undos: UndoTable, services: Services): void {

@@ -1,8 +1,8 @@
 /** Which disks of a guest its backups have, for people who ask what a job covers. */
-import type { ConfigStore } from '../cluster/store.ts';
-import { type GuestType, salvageGuest } from '../guests/guest-store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { type GuestType, salvageGuest } from '../guests/core/guest-store.ts';
+import { disksInBackup } from '../guests/qemu/point-in-time/read-vm.ts';
 import { volumesInBackup } from './container/archive-container.ts';
-import { disksInBackup } from './vm/read-vm.ts';
 
 export interface CoveredDisk {
   /** `scsi0`, `rootfs` */

@@ -1,9 +1,9 @@
 /** A guest that is being backed up: its configuration says so, and no other task changes it or its disks. */
 
 import { msg } from '@ryokan/api/text.ts';
-import { guestLock } from '../guests/guest-lock.ts';
-import type { GuestServices } from '../guests/guest-services.ts';
-import { changeFile, demandUnlocked, readGuest, unlocked } from '../guests/guest-store.ts';
+import { guestLock } from '../guests/core/guest-lock.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { changeFile, demandUnlocked, readGuest, unlocked } from '../guests/core/guest-store.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { BackupGuest } from './run.ts';
 

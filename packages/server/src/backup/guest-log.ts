@@ -5,7 +5,7 @@
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { GuestType } from '../guests/guest-store.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
 import { ownsMachine } from '../host/node-settings.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { TaskContext } from '../tasks/task.ts';

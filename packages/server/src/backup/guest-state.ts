@@ -3,8 +3,8 @@
  * `backup-state/<vmid>.json`, so that every node of a cluster can tell.
  */
 import type { TextsByProperty } from '@ryokan/api/text.ts';
-import { type ConfigStore, update } from '../cluster/store.ts';
-import { backupStatePath } from '../guests/guest-store.ts';
+import { type ConfigStore, update } from '../config-store/store.ts';
+import { backupStatePath } from '../guests/core/guest-store.ts';
 
 export interface BackupFact {
   /** Seconds since the epoch. */

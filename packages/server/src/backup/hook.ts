@@ -1,6 +1,6 @@
 /** The hook script of a backup run: `<phase> [<mode> <vmid>]`, and what there is to know in its environment. */
-import type { GuestServices } from '../guests/guest-services.ts';
-import { runApprovedScript } from '../guests/hookscript.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { runApprovedScript } from '../guests/core/hookscript.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { BackupSettings } from './options.ts';
 

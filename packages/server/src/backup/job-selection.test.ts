@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseSections } from '../cluster/section-document.ts';
+import { parseSections } from '../config-store/documents/section-document.ts';
 import { guestsInJobs } from './job-selection.ts';
 
 const guests = [

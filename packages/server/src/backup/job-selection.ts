@@ -1,6 +1,6 @@
 /** Which guests a backup or a backup job of `jobs.cfg` includes. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import type { Section } from '../cluster/section-document.ts';
+import type { Section } from '../config-store/documents/section-document.ts';
 
 export interface Candidate {
   readonly vmid: number;

@@ -3,7 +3,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { type KeptBackup, type Mark, markBackups, type Retention } from '@ryokan/api/retention.ts';
 import { isDeduplicated, isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestType } from '../guests/guest-store.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
 import type { StorageManager, Volume } from '../storage/manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
 

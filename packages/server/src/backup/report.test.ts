@@ -2,9 +2,9 @@
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { MemoryStore } from '../cluster/memory-store.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import type { Services } from '../guests/core/services.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
-import type { Services } from '../services.ts';
 import { reportMissed, reportRun } from './report.ts';
 
 let root: string;

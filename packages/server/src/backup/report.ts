@@ -1,11 +1,11 @@
 /** What people are told of a run of backups, or of one that did not take place. */
 
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
-import { type Section, sectionValue } from '../cluster/section-document.ts';
+import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
+import type { Services } from '../guests/core/services.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { notify, notifyAddresses } from '../notifications/outbox.ts';
-import type { Services } from '../services.ts';
-import { readableSize } from '../storage/image-names.ts';
+import { readableSize } from '../storage/images/image-names.ts';
 
 export interface GuestResult {
   readonly vmid: number;

@@ -4,22 +4,22 @@ import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
-import { callNode } from '../cluster/node-calls.ts';
-import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/guest-store.ts';
-import type { Services } from '../services.ts';
+import { callNode } from '../cluster/rpc/node-calls.ts';
+import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
+import type { Services } from '../guests/core/services.ts';
 import { freeSpace } from '../storage/datastore/free-space.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { backupGuest } from './backup-guest.ts';
+import { testBackups, testNewest } from './boot-test/run-tests.ts';
 import { copyBackups } from './copy-backups.ts';
 import { type BackupState, noteState } from './guest-state.ts';
 import { type HookPhase, hookOf } from './hook.ts';
 import { selectionOf, vmidsIn } from './job-selection.ts';
-import { keepNodeCopy } from './node-copy/node-copy.ts';
+import { keepNodeCopy } from './node-config/node-copy.ts';
 import { backupSettings } from './options.ts';
+import { inTurns, isGone } from './queue.ts';
 import { type GuestResult, reportRun } from './report.ts';
-import { testBackups, testNewest } from './run-tests.ts';
 import { isOnDiskOf } from './same-disk.ts';
-import { inTurns, isGone } from './turns.ts';
 
 export interface BackupGuest {
   readonly type: GuestType;

@@ -1,8 +1,8 @@
 /** Does a backup storage lie on the disk that holds a guest? Then both are lost together. */
 import { stat } from 'node:fs/promises';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestOwner, readGuest } from '../guests/core/guest-store.ts';
 import { kindOf } from '../guests/guest-kinds.ts';
-import type { GuestServices } from '../guests/guest-services.ts';
-import { guestOwner, readGuest } from '../guests/guest-store.ts';
 import { backupFolder } from '../storage/backup-folder.ts';
 
 export async function isOnDiskOf(services: GuestServices, vmid: number, storage: string): Promise<boolean> {

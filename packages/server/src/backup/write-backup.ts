@@ -2,25 +2,25 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestServices } from '../guests/guest-services.ts';
-import { readGuest } from '../guests/guest-store.ts';
-import { withDiskPriority } from '../host/disk-priority.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { readGuest } from '../guests/core/guest-store.ts';
+import { disksInBackup, type ReadVmOptions, readVm } from '../guests/qemu/point-in-time/read-vm.ts';
 import { errorCode } from '../host/files.ts';
+import { withDiskPriority } from '../host/process/ionice.ts';
 import { backupFolder } from '../storage/backup-folder.ts';
 import type { Datastore, NewBackup } from '../storage/datastore/datastore.ts';
-import { readableSize } from '../storage/image-names.ts';
-import { stagingPath } from '../storage/staging.ts';
-import { stagedFileUndo } from '../storage/storage-undo.ts';
+import { readableSize } from '../storage/images/image-names.ts';
+import { stagingPath } from '../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../storage/uploads/undos.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { RateLimit, type ReadPace } from '../util/rate-limit.ts';
+import { endings, PackedFile, storageFull } from './compress.ts';
 import { archiveContainer } from './container/archive-container.ts';
 import { storeContainer } from './container/store-container.ts';
 import type { BackupSettings } from './options.ts';
-import { endings, PackedFile, storageFull } from './packed-file.ts';
 import { markedBackups } from './prune.ts';
-import { RateLimit, type ReadPace } from './rate-limit.ts';
 import type { BackupGuest } from './run.ts';
 import { archiveVm } from './vm/archive-vm.ts';
-import { disksInBackup, type ReadVmOptions, readVm } from './vm/read-vm.ts';
 import { lastDisks, storeVm } from './vm/store-vm.ts';
 
 export interface BackupWish {

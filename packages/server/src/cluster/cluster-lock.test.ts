@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { withClusterLock } from './cluster-lock.ts';
-import { MemoryStore } from './memory-store.ts';
 
 const path = 'priv/lock/storage-san';
 

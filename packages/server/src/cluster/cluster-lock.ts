@@ -7,8 +7,8 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { processStat } from '../host/procfs.ts';
-import { type ConfigStore, ConflictError, type Doc } from './store.ts';
+import { type ConfigStore, ConflictError, type Doc } from '../config-store/store.ts';
+import { processStat } from '../host/process/procfs.ts';
 
 export interface ClusterLockOptions {
   /** Name of this node. */

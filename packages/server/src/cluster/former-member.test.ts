@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { dataPaths } from '../host/paths.ts';
-import { authorityDigest, clusterFiles, makeIdentity } from './cluster-certificates.ts';
 import { isFormer, wasRemoved } from './former-member.ts';
+import { authorityDigest, clusterFiles, makeIdentity } from './pki/cluster-certificates.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-former-')));
 const parts = { paths, settings: { node: 'pve3' } };

@@ -4,11 +4,11 @@
  */
 
 import { readTextIfPresent } from '../host/files.ts';
-import type { NodeAddress } from '../host/node-agent.ts';
+import type { NodeAddress } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { authorityDigest, clusterFiles } from './cluster-certificates.ts';
 import type { Members } from './members-document.ts';
-import { askNode } from './node-request.ts';
+import { authorityDigest, clusterFiles } from './pki/cluster-certificates.ts';
+import { askNode } from './rpc/node-request.ts';
 
 const timeout = 2000;
 

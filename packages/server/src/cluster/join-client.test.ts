@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { dataPaths } from '../host/paths.ts';
-import { clusterFiles, makeIdentity } from './cluster-certificates.ts';
 import { JoinClient } from './join-client.ts';
+import { clusterFiles, makeIdentity } from './pki/cluster-certificates.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-join-')));
 let target: { hostname: string; fingerprint: string };

@@ -6,11 +6,11 @@ import { type ErrorBody, textsOfBody } from '@ryokan/api/error-body.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitHostPort } from '@ryokan/api/host-port.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { clusterPreview } from '@ryokan/api/methods/cluster-config.ts';
+import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type NodeAddress, unreachableText } from '../host/node-agent.ts';
+import { type NodeAddress, unreachableText } from '../host/net/peer-https-agent.ts';
 import type { Admission, Applicant } from './membership.ts';
-import { askNode, connectTimeout } from './node-request.ts';
+import { askNode, connectTimeout } from './rpc/node-request.ts';
 
 export interface JoinTarget {
   /** Name or address, with `:PORT` unless that is 8006. */

@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openConfigStore } from './config-store.ts';
-import type { EtcdTls } from './etcd-client.ts';
-import type { Connection } from './replica.ts';
-import type { ConfigStore } from './store.ts';
+import { openConfigStore } from '../config-store/config-store.ts';
+import type { EtcdTls } from '../config-store/etcd/client.ts';
+import type { Connection } from '../config-store/sqlite/replica.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 
 export async function withCluster(
   connection: Connection,

@@ -2,7 +2,7 @@
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigStore, update } from './store.ts';
+import { type ConfigStore, update } from '../config-store/store.ts';
 
 const path = 'priv/join-token.json';
 const validFor = 3600_000;

@@ -1,5 +1,6 @@
 /** Changes of cluster.json. */
-import { authorityDigest } from './cluster-certificates.ts';
+
+import { type ConfigStore, update } from '../config-store/store.ts';
 import {
   type FormerMember,
   type Member,
@@ -8,8 +9,8 @@ import {
   membersText,
   readMembers,
 } from './members-document.ts';
-import { type ConfigStore, update } from './store.ts';
-import { forgetTrust } from './trust.ts';
+import { authorityDigest } from './pki/cluster-certificates.ts';
+import { forgetTrust } from './pki/trust.ts';
 
 /** Removed nodes that are remembered. */
 const mostFormer = 30;

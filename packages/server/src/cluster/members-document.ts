@@ -3,7 +3,7 @@
  * that an interrupted join or removal is completed by any daemon that reads it.
  */
 import { isIpv6 } from '@ryokan/api/schema/formats.ts';
-import type { ConfigStore } from './store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 
 export const membersPath = 'cluster.json';
 
@@ -19,9 +19,9 @@ export interface Member {
   readonly port: number;
   /** SHA-256 of the certificate of its API. */
   readonly fingerprint: string;
-  /** PEM: checks the passes that it signs, see pass.ts. */
+  /** PEM: checks the passes that it signs, see cluster/rpc/forwarding-token.ts. */
   readonly publicKey: string;
-  /** PEM of its own authority: all others trust exactly those of the present members, see trust.ts. */
+  /** PEM of its own authority: all others trust exactly those of the present members, see cluster/pki/trust.ts. */
   readonly authority?: string;
   /** It goes as soon as another node has its vote; `left`: with its guests, whose configuration the cluster then forgets. */
   readonly leaving?: 'removed' | 'left';

@@ -1,28 +1,21 @@
 /**
  * This node's part in a cluster: founding one, admitting others, joining, leaving. Which members etcd has follows from cluster.json
- * (etcd-rounds.ts), so that an interrupted step is completed by the next round or the next call.
+ * (cluster/etcd/reconciler.ts), so that an interrupted step is completed by the next round or the next call.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { type NodeAddress, passHeader } from '../host/node-agent.ts';
-import { memberAddresses } from './care.ts';
-import {
-  certify,
-  clusterFiles,
-  clusterTls,
-  makeIdentity,
-  ownAddresses,
-  removeIdentity,
-  storeTrusted,
-} from './cluster-certificates.ts';
-import { backUp } from './config-backup.ts';
-import { EtcdClient } from './etcd-client.ts';
-import { generationKey } from './etcd-follower.ts';
-import type { MemberAddress } from './etcd-health.ts';
-import type { EtcdMember } from './etcd-members.ts';
-import { EtcdProcess, type Links } from './etcd-process.ts';
-import { EtcdRounds, type RoundParts } from './etcd-rounds.ts';
+import { backUp } from '../config-store/backups.ts';
+import { EtcdClient } from '../config-store/etcd/client.ts';
+import { generationKey } from '../config-store/etcd/follower.ts';
+import { ownConnection, prefix } from '../config-store/etcd-connection.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { type NodeAddress, passHeader } from '../host/net/peer-https-agent.ts';
+import type { MemberAddress } from './etcd/health.ts';
+import { memberAddresses } from './etcd/maintenance.ts';
+import type { EtcdMember } from './etcd/members.ts';
+import { EtcdProcess, type Links } from './etcd/process.ts';
+import { EtcdRounds, type RoundParts } from './etcd/reconciler.ts';
 import { isFormer, wasRemoved } from './former-member.ts';
 import { withCluster } from './join-documents.ts';
 import { changeMembers, markLeaving, setMember } from './member-changes.ts';
@@ -38,12 +31,19 @@ import {
   readMembers,
   votersOf,
 } from './members-document.ts';
-import { askNode } from './node-request.ts';
-import { ownConnection, prefix } from './own-connection.ts';
-import { Passes } from './pass.ts';
-import { readNodeIdentity } from './pki.ts';
-import type { ConfigStore } from './store.ts';
-import { hasReported, notUpToDate } from './trust.ts';
+import {
+  certify,
+  clusterFiles,
+  clusterTls,
+  makeIdentity,
+  ownAddresses,
+  removeIdentity,
+  storeTrusted,
+} from './pki/cluster-certificates.ts';
+import { readNodeIdentity } from './pki/node-certificate.ts';
+import { hasReported, notUpToDate } from './pki/trust.ts';
+import { Passes } from './rpc/forwarding-token.ts';
+import { askNode } from './rpc/node-request.ts';
 
 /** What a node says of itself when it wants to join. */
 export interface Applicant extends Omit<Member, 'id' | 'leaving' | 'authority'> {

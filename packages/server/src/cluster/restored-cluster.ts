@@ -4,11 +4,13 @@
  * theirs and follow. A restore is a person's decision, so the newest one wins over any majority.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
-import { passHeader } from '../host/node-agent.ts';
+import { isForCluster, removeClusterMark } from '../config-store/backup-files.ts';
+import { ownConnection } from '../config-store/etcd-connection.ts';
+import { openSqliteStore } from '../config-store/sqlite/store.ts';
+import { passHeader } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { isForCluster, removeClusterMark } from './config-backup-files.ts';
-import type { EtcdProcess } from './etcd-process.ts';
-import type { RoundParts } from './etcd-rounds.ts';
+import type { EtcdProcess } from './etcd/process.ts';
+import type { RoundParts } from './etcd/reconciler.ts';
 import {
   clientUrls,
   type Members,
@@ -17,11 +19,9 @@ import {
   peerUrls,
   readMembers,
 } from './members-document.ts';
-import { askNode } from './node-request.ts';
-import { ownConnection } from './own-connection.ts';
-import { Passes } from './pass.ts';
-import { readNodeIdentity } from './pki.ts';
-import { openSqliteStore } from './sqlite-store.ts';
+import { readNodeIdentity } from './pki/node-certificate.ts';
+import { Passes } from './rpc/forwarding-token.ts';
+import { askNode } from './rpc/node-request.ts';
 
 /** Before the store is opened: it must not follow the cluster as it is, which would undo the restore. */
 export async function detachRestored(paths: DataPaths): Promise<void> {

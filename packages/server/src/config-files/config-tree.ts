@@ -3,11 +3,11 @@
  * and who owns which VMID in `.vmlist`. A change is one transaction, with `vmlist/<vmid>` where a guest comes, goes or moves.
  */
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { secretPath, signingKeyPath } from '../access/cluster-keys.ts';
+import { secretPath, signingKeyPath } from '../access/auth/cluster-keys.ts';
 import { membersPath, readMembers } from '../cluster/members-document.ts';
-import { type Condition, type ConfigStore, ConflictError, type Write } from '../cluster/store.ts';
-import { sharedAuthorityKeyPath, sharedAuthorityPath } from '../cluster/trust.ts';
-import { claimPath, guestOwner, parseGuestPath } from '../guests/guest-store.ts';
+import { sharedAuthorityKeyPath, sharedAuthorityPath } from '../cluster/pki/trust.ts';
+import { type Condition, type ConfigStore, ConflictError, type Write } from '../config-store/store.ts';
+import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
 import { demandValid } from './validate.ts';
 
 export type Entry =

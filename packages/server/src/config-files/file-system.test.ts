@@ -1,6 +1,6 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { beforeEach, expect, test } from 'vitest';
-import { MemoryStore } from '../cluster/memory-store.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { ConfigTree } from './config-tree.ts';
 import { FileSystem } from './file-system.ts';
 import { errno, Operation } from './fuse-wire.ts';

@@ -2,8 +2,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { userCfg } from '../access/access-documents.ts';
 import { parseUserConfig } from '../access/user-config.ts';
-import { parseConfigFile } from '../guests/config-file.ts';
-import { parseGuestPath } from '../guests/guest-store.ts';
+import { parseConfigFile } from '../guests/core/config/config-file.ts';
+import { parseGuestPath } from '../guests/core/guest-store.ts';
 import { requireLxcConfig } from '../guests/lxc/config.ts';
 import { requireQemuConfig } from '../guests/qemu/config.ts';
 import { parseStorageConfig, storageConfigPath } from '../storage/storage-config.ts';

@@ -1,9 +1,9 @@
 /** The gateway's connection to the daemon: one multiplexed socket for calls, a fresh one for each console. */
 import { connect, type Socket } from 'node:net';
 import type { RequestHead } from '../api/request.ts';
-import { type Frame, FrameConnection, FrameType } from '../host/frames.ts';
-import { type KeptMark, ReceivedBodies } from '../host/kept-bodies.ts';
-import type { Destination } from '../host/node-agent.ts';
+import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
+import { type KeptMark, ReceivedBodies } from '../host/ipc/response-cache.ts';
+import type { Destination } from '../host/net/peer-https-agent.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 
 /** The daemon's answer to a call. */
@@ -17,7 +17,7 @@ export interface ReplyHead {
   /** Another node answers this call. */
   readonly forward?: Destination;
   readonly fileName?: string;
-  /** The answer is this file of the spool, see host/spooled-file.ts. */
+  /** The answer is this file of the spool, see host/ipc/spooled-file.ts. */
   readonly file?: string;
   readonly setCookie?: string;
   /** The client's next call has to come over another connection. */

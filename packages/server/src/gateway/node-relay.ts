@@ -14,7 +14,7 @@ import {
   type NodeIdentity,
   passHeader,
   unreachableText,
-} from '../host/node-agent.ts';
+} from '../host/net/peer-https-agent.ts';
 
 /** Milliseconds for an answer, once the request has been sent. Clients of the public API wait as long. */
 const answerTimeout = 30_000;

@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { callNode } from '../cluster/node-calls.ts';
-import { callOwnNode } from '../cluster/own-call.ts';
+import { callOwnNode } from '../cluster/rpc/local-call.ts';
+import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import type { GuestServices } from './guest-services.ts';
-import { type GuestType, guestOwner } from './guest-store.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { type GuestType, guestOwner } from './core/guest-store.ts';
 
 export interface BulkGuest {
   readonly vmid: number;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { RunningGuest } from './core/running-guests.ts';
 import { GuestAddresses, mainAddress } from './guest-addresses.ts';
-import type { RunningGuest } from './running-guests.ts';
 
 const addresses = (...list: string[]) => [
   { 'ip-addresses': list.map((address) => ({ 'ip-address': address })) },

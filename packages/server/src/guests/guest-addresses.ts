@@ -2,7 +2,7 @@
  * The IP address of each running guest, for lists. It is looked up while somebody watches the lists and not otherwise:
  * each lookup is a command to a guest agent, or a process on the node for a container.
  */
-import type { GuestMonitor } from './running-guests.ts';
+import type { GuestMonitor } from './core/running-guests.ts';
 
 /** Addresses as guest agents and `ip` report them. */
 export interface InterfaceAddresses {

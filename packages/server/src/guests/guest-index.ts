@@ -8,10 +8,10 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { memoryFields } from '@ryokan/api/schema/qemu-options.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../cluster/store.ts';
-import { parseConfigFile } from './config-file.ts';
-import { parseSize } from './disk-size.ts';
-import { type GuestType, parseGuestPath } from './guest-store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { parseConfigFile } from './core/config/config-file.ts';
+import { parseSize } from './core/config/disk-size.ts';
+import { type GuestType, parseGuestPath } from './core/guest-store.ts';
 import { defaultHostname } from './lxc/config.ts';
 import { isCdrom, salvageDrive } from './qemu/drive-value.ts';
 

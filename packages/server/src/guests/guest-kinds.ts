@@ -1,7 +1,7 @@
 /** The kinds of guests that there are. */
-import type { GuestKind } from './guest-kind.ts';
-import type { GuestServices } from './guest-services.ts';
-import { type GuestType, guestOwner } from './guest-store.ts';
+import type { GuestKind } from './core/guest-kind.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { type GuestType, guestOwner } from './core/guest-store.ts';
 import { lxcKind } from './lxc/kind.ts';
 import { qemuKind } from './qemu/kind.ts';
 

@@ -1,30 +1,30 @@
 /** How the guest layer's changes are taken back when a task fails; see tasks/undo.ts. */
 import { textArg, type UndoTable } from '../tasks/undo.ts';
-import { endedOutsideTask } from './guest-ended.ts';
-import type { GuestServices } from './guest-services.ts';
-import { guestOwner, lockOf, removeGuest } from './guest-store.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { guestOwner, lockOf, removeGuest } from './core/guest-store.ts';
+import { endedOutsideTask } from './core/on-exit.ts';
+import { volumeExists } from './core/owned-volumes.ts';
+import type { SnapshotOperations } from './core/snapshots/operations.ts';
+import { endRemoval } from './core/snapshots/removal.ts';
+import { finishRollback } from './core/snapshots/rollback.ts';
+import { abandonSnapshot } from './core/snapshots/snapshot.ts';
+import { assertNotMoved, removeUnusedVolume } from './core/undo-volume.ts';
 import { containerCgroup } from './lxc/cgroup.ts';
-import { dropMoment, dropMomentUndo } from './lxc/copy/moment.ts';
-import { thawContainerUndo } from './lxc/freeze.ts';
+import { dropMoment, dropMomentUndo } from './lxc/copy/point-in-time.ts';
 import { lxcKind } from './lxc/kind.ts';
-import { endOrphanedMonitor } from './lxc/process.ts';
+import { thawContainerUndo } from './lxc/lifecycle/freeze.ts';
+import { endOrphanedMonitor } from './lxc/lifecycle/process.ts';
 import { release, releaseUndo } from './lxc/snapshot/hold.ts';
 import { containerSnapshots } from './lxc/snapshot/operations.ts';
-import { unmountAll, unmountUndo } from './lxc/task-mount.ts';
-import { thawGuest, thawUndo } from './qemu/file-system-freeze.ts';
+import { unmountAll, unmountUndo } from './lxc/volumes/task-mount.ts';
+import { thawGuest, thawUndo } from './qemu/agent/fsfreeze.ts';
 import { undoPlug } from './qemu/hotplug/unplug-undo.ts';
 import { qemuKind } from './qemu/kind.ts';
-import { endOrphans, signalProcess, waitForExit } from './qemu/process.ts';
+import { endOrphans, signalProcess, waitForExit } from './qemu/lifecycle/process.ts';
 import { settleSuspend } from './qemu/saved-state/suspend.ts';
 import { settleWake } from './qemu/saved-state/wake.ts';
 import { vmSnapshots } from './qemu/snapshot/operations.ts';
 import { abandonMemory, abandonSaving } from './qemu/snapshot/snapshot.ts';
-import type { SnapshotOperations } from './snapshots/operations.ts';
-import { endRemoval } from './snapshots/removal.ts';
-import { finishRollback } from './snapshots/rollback.ts';
-import { abandonSnapshot } from './snapshots/snapshot.ts';
-import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
-import { volumeExists } from './volumes-of-guest.ts';
 
 /** How long an undo waits for the guest's lock (ms): another task may have been faster. */
 const lockPatience = 60_000;

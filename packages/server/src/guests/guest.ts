@@ -1,14 +1,14 @@
 /** A guest of either type, for everything that does the same with VMs and containers: bulk actions, backups. */
 import type { TaskContext } from '../tasks/task.ts';
-import type { GuestKind } from './guest-kind.ts';
-import type { ChangeContext, GuestServices } from './guest-services.ts';
-import type { GuestType } from './guest-store.ts';
+import type { GuestKind } from './core/guest-kind.ts';
+import type { ChangeContext, GuestServices } from './core/guest-services.ts';
+import type { GuestType } from './core/guest-store.ts';
 import { lxcKind } from './lxc/kind.ts';
-import { shutDown as shutDownContainer } from './lxc/power.ts';
-import { startContainer } from './lxc/start.ts';
+import { shutDown as shutDownContainer } from './lxc/lifecycle/power.ts';
+import { startContainer } from './lxc/lifecycle/start.ts';
 import { qemuKind } from './qemu/kind.ts';
-import { shutDown as shutDownVm } from './qemu/shutdown.ts';
-import { startGuest } from './qemu/start.ts';
+import { shutDown as shutDownVm } from './qemu/lifecycle/shutdown.ts';
+import { startGuest } from './qemu/lifecycle/start.ts';
 
 /** How long a shutdown may take, and what then. */
 export interface ShutdownLimits {

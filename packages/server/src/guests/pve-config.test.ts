@@ -1,16 +1,16 @@
 /**
- * Configuration files as Proxmox VE 8 and 9 write them (test/pve-config, written by hand): read, understood, and written
+ * Configuration files as Proxmox VE 8 and 9 write them (test/fixtures/pve-config, written by hand): read, understood, and written
  * back byte by byte, with whatever is unknown here.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { parseConfigFile, serializeConfigFile } from './config-file.ts';
+import { parseConfigFile, serializeConfigFile } from './core/config/config-file.ts';
 import { readQemuConfig } from './qemu/config.ts';
 import { changeOf, mergeChange } from './qemu/config-change.ts';
 
-const folder = fileURLToPath(new URL('../../../../test/pve-config', import.meta.url));
+const folder = fileURLToPath(new URL('../../../../test/fixtures/pve-config', import.meta.url));
 const files = readdirSync(folder);
 const read = (name: string) => readFileSync(join(folder, name), 'utf8');
 

@@ -9,13 +9,13 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Volume } from '../storage/manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { allProperties } from './config-change.ts';
-import type { ConfigProperties, GuestConfigFile } from './config-file.ts';
-import { addUnused } from './copy/volume-switch.ts';
-import { formatSize } from './disk-size.ts';
-import type { GuestKind } from './guest-kind.ts';
-import { guestLock } from './guest-lock.ts';
-import type { GuestServices } from './guest-services.ts';
+import { allProperties } from './core/config/config-change.ts';
+import type { ConfigProperties, GuestConfigFile } from './core/config/config-file.ts';
+import { formatSize } from './core/config/disk-size.ts';
+import { addUnused } from './core/copy/volume-switch.ts';
+import type { GuestKind } from './core/guest-kind.ts';
+import { guestLock } from './core/guest-lock.ts';
+import type { GuestServices } from './core/guest-services.ts';
 import {
   claimPath,
   demandUnlocked,
@@ -23,8 +23,8 @@ import {
   parseGuestPath,
   readGuest,
   writeGuest,
-} from './guest-store.ts';
-import { volumesOfGuest } from './volumes-of-guest.ts';
+} from './core/guest-store.ts';
+import { volumesOfGuest } from './core/owned-volumes.ts';
 
 export interface RescanOptions {
   /** All guests of the node when absent. */

@@ -1,7 +1,7 @@
 /** Which guests run on this node, as their pid files tell, whether or not a daemon does. */
 import type { DataPaths } from '../host/paths.ts';
-import { runningContainers } from './lxc/process.ts';
-import { runningGuests } from './qemu/process.ts';
+import { runningContainers } from './lxc/lifecycle/process.ts';
+import { runningGuests } from './qemu/lifecycle/process.ts';
 
 /** VMIDs of virtual machines and containers, in order. */
 export function runningVmids(paths: DataPaths): number[] {

@@ -1,10 +1,10 @@
 /** What somebody should know before a guest is put under high availability. Nothing of it forbids that. */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
-import type { GuestServices } from '../guests/guest-services.ts';
-import { guestOwner } from '../guests/guest-store.ts';
-import { nodeObstacle } from './node-obstacle.ts';
-import { resetReason } from './reset-reason.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
+import { nodeObstacle } from './runtime/node-eligibility.ts';
+import { resetReason } from './runtime/reset-reason.ts';
 import { hasOneLink } from './single-link.ts';
 
 export function adviceFor(services: GuestServices, vmid: number): AnyText[] {

@@ -1,7 +1,7 @@
 /** The configuration of HA, read from its documents in the public formats, and where each guest is. */
 import { clusterOptionFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
-import { parseSections, type Section, sectionValue } from '../cluster/section-document.ts';
+import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import { groupsAsRules, isSet, parseRules, type Rule } from './rules.ts';
 
 export const haPaths = {

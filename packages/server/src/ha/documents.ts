@@ -8,11 +8,11 @@ import {
   sectionsDigest,
   sectionValue,
   withValues,
-} from '../cluster/section-document.ts';
-import { type ConfigStore, update } from '../cluster/store.ts';
-import { guestOwner } from '../guests/guest-store.ts';
+} from '../config-store/documents/section-document.ts';
+import { type ConfigStore, update } from '../config-store/store.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
 import { haPaths, sidOf, vmidOf } from './configuration.ts';
-import { type CrmCommand, formatCrmCommand } from './crm-commands.ts';
+import { type CrmCommand, formatCrmCommand } from './manager/crm-commands.ts';
 import { resourcesOf } from './rules.ts';
 
 export type Values = Readonly<Record<string, string | number | boolean | undefined>>;

@@ -1,15 +1,15 @@
 /**
- * How the manager and the node agents of high availability see the world. In production `cluster-env.ts` implements it on the
+ * How the manager and the node agents of high availability see the world. In production `ha/runtime/cluster-env.ts` implements it on the
  * cluster and the guard process, in the simulator `simulator/` on a fake clock. Manager and agent touch nothing else.
  *
- * A round is one call of `Manager.round()` and `Agent.round()` on every node, once a second; `HaRounds` (rounds.ts) makes them.
+ * A round is one call of `Manager.round()` and `Agent.round()` on every node, once a second; `HaRounds` (ha/runtime/loop.ts) makes them.
  * Everything without a promise answers at once from what the node knows locally. Promises stand for transactions of
  * the cluster's store: `false` means that the transaction was refused or could not be made, and that nothing was changed; the next round tries
  * again. An answer that was lost counts as false, so each of them may be repeated.
  */
 import type { Configuration } from './configuration.ts';
-import type { NodeFailure } from './failure-report.ts';
-import type { Load } from './load.ts';
+import type { Load } from './placement/load.ts';
+import type { NodeFailure } from './runtime/failure-report.ts';
 import type { AgentStatus, ManagerStatus } from './status.ts';
 
 /** Service ID: `vm:100`, `ct:101`. */

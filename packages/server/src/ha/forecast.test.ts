@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { balancePlan } from './balance-plan.ts';
 import { type Documents, readConfiguration } from './configuration.ts';
 import { forecast, type Present } from './forecast.ts';
+import { balancePlan } from './placement/balance-plan.ts';
 
 const GiB = 2 ** 30;
 const places: Readonly<Record<string, string>> = {

@@ -4,14 +4,14 @@
  */
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Configuration } from './configuration.ts';
-import { effectiveRules } from './effective-rules.ts';
 import type { Revised } from './env.ts';
-import type { Load } from './load.ts';
-import { Placement } from './placement.ts';
+import { effectiveRules } from './placement/effective-rules.ts';
+import type { Load } from './placement/load.ts';
+import { Placement } from './placement/placement.ts';
+import { Usage } from './placement/usage.ts';
 import { Simulation } from './simulator/simulation.ts';
 import { timings } from './simulator/timing.ts';
 import type { AgentStatus, ManagerStatus } from './status.ts';
-import { Usage } from './usage.ts';
 
 export interface Present {
   readonly configuration: Configuration;

@@ -1,6 +1,6 @@
 /** Rules of HA: which nodes a service may run on, and which services stay together or apart. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { parseSections, type Section, sectionValue } from '../cluster/section-document.ts';
+import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import { isOn, type ServiceConfig } from './configuration.ts';
 
 interface RuleBase {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { acceptSingleLink, demandSecondLink, hasOneLink } from './single-link.ts';
 
 function clusterOf(nodes: Record<string, { address: string; address1?: string }>): ConfigStore {

@@ -5,7 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { haPaths } from './configuration.ts';
 
 export function hasOneLink(store: Pick<ConfigStore, 'get'>): boolean {

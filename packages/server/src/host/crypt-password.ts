@@ -1,5 +1,5 @@
 /** Hashes of passwords that go into guests. */
-import { run } from './exec.ts';
+import { run } from './process/exec.ts';
 
 /** The SHA-256 crypt(3) hash (`$5$salt$hash`), which every libc knows. The password is one line of text. */
 export async function cryptPassword(password: string): Promise<string> {

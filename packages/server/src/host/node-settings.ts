@@ -1,9 +1,9 @@
 /** DATA/node.json: what `./ryokan up` was told, and settings that change while the node runs. */
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
-import { controlGroupName } from './control-group-name.ts';
 import { writeFileAtomic } from './files.ts';
 import type { DataPaths } from './paths.ts';
+import { controlGroupName } from './process/cgroup-name.ts';
 
 export interface NodeSettings {
   readonly node: string;

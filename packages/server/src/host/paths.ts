@@ -4,7 +4,7 @@ import { join } from 'node:path';
 export interface DataPaths {
   readonly root: string;
   readonly configDb: string;
-  /** Copies of `configDb`, see cluster/config-backup.ts. */
+  /** Copies of `configDb`, see config-store/backups.ts. */
   readonly configBackups: string;
   readonly nodeDb: string;
   /** The list of sessions that began on this node. */

@@ -5,7 +5,7 @@
  */
 import { statfsSync, statSync, unlinkSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
-import { run } from './exec.ts';
+import { run } from './process/exec.ts';
 
 /** Bytes: hundreds of changes and task logs. */
 export const reserveSize = 32 * 1024 * 1024;

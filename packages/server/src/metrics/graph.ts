@@ -4,8 +4,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../host/exec.ts';
 import { writeFileAtomic } from '../host/files.ts';
+import { ExecError, run } from '../host/process/exec.ts';
 import { frames, type Timeframe } from './series.ts';
 
 export interface GraphRequest {

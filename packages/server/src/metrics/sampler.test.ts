@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { networkTraffic } from '../host/procfs.ts';
+import { networkTraffic } from '../host/process/procfs.ts';
 import { Sampler } from './sampler.ts';
 
 beforeEach(() => void vi.useFakeTimers());

@@ -3,7 +3,7 @@
  * from /proc in one pass; nothing is started for it, so that lists can be as current as people expect.
  */
 import { statfsSync } from 'node:fs';
-import type { GuestMonitor, GuestReading, RunningGuest } from '../guests/running-guests.ts';
+import type { GuestMonitor, GuestReading, RunningGuest } from '../guests/core/running-guests.ts';
 import {
   type CpuTimes,
   cpuTimes,
@@ -14,7 +14,7 @@ import {
   processStat,
   type Traffic,
   ticksPerSecond,
-} from '../host/procfs.ts';
+} from '../host/process/procfs.ts';
 import type { MetricsArchive } from './archive.ts';
 import { Series } from './series.ts';
 

@@ -1,6 +1,6 @@
 /** The host's network interfaces and bridges as the kernel has them: iproute2's JSON and /sys/class/net. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { run } from '../host/exec.ts';
+import { run } from '../host/process/exec.ts';
 
 export interface Address {
   readonly family: 'inet' | 'inet6';

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../host/exec.ts';
 import { readTextIfPresent } from '../host/files.ts';
-import { commandLine, isAlive } from '../host/procfs.ts';
-import { findUser } from '../host/users.ts';
+import { ExecError, run } from '../host/process/exec.ts';
+import { commandLine, isAlive } from '../host/process/procfs.ts';
+import { findUser } from '../host/process/users.ts';
 
 export interface DhcpServerSpec {
   /** Folder for pid file and leases, and the one for the log. */

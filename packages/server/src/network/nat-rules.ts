@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../host/exec.ts';
+import { ExecError, run } from '../host/process/exec.ts';
 
 const tablePrefix = 'ryokan_nat_';
 

@@ -4,7 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { uptime } from '../host/procfs.ts';
+import { uptime } from '../host/process/procfs.ts';
 import { checkFirewall, type FirewallHost, firewallState } from './firewall/guard.ts';
 
 /** Seconds for which a connection may wait on a busy node until it is accepted: it began that much earlier. */

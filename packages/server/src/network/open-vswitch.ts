@@ -3,7 +3,7 @@
  * their VLAN (vlan-bridge.ts), and that has one port in the switch.
  */
 import { existsSync } from 'node:fs';
-import { run } from '../host/exec.ts';
+import { run } from '../host/process/exec.ts';
 import { deviceMtu, interfaceExists, isBridge } from './bridge.ts';
 
 /** Whether it can be one, as far as the kernel tells without a process: neither a Linux bridge nor hardware, and the switch is there. */

@@ -5,7 +5,7 @@
 import { chmodSync, existsSync, readFileSync, statSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../host/exec.ts';
+import { ExecError, run } from '../host/process/exec.ts';
 import { deviceMtu, interfaceExists, isBridge } from './bridge.ts';
 import { isSwitch } from './open-vswitch.ts';
 import { demandOwnDevice, isOwnDevice, ownerAlias } from './tap-owner.ts';

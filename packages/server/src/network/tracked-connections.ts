@@ -5,7 +5,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { run } from '../host/exec.ts';
+import { run } from '../host/process/exec.ts';
 
 /** How `conntrack` is run; tests do so in a network namespace. */
 export type RunConntrack = (args: readonly string[]) => Promise<string>;

@@ -4,7 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../host/exec.ts';
+import { run } from '../host/process/exec.ts';
 import { makePort, type PortOptions } from './tap.ts';
 
 /** Longest interface name: IFNAMSIZ less its closing zero. */

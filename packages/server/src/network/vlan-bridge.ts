@@ -6,7 +6,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../host/exec.ts';
+import { ExecError, run } from '../host/process/exec.ts';
 import { bridgePorts, deviceMtu, interfaceExists, isBridge } from './bridge.ts';
 import { connectToSwitch, isSwitch, leaveSwitch, switchPort } from './open-vswitch.ts';
 import { vlanBridgeCommands, vlanBridgeName, vlanDevice } from './tap-plan.ts';

@@ -4,8 +4,13 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { changeSections, parseSections, type Section, sectionValue } from '../cluster/section-document.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import {
+  changeSections,
+  parseSections,
+  type Section,
+  sectionValue,
+} from '../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 
 export const notificationsCfg = 'notifications.cfg';
 export const notificationSecrets = 'priv/notifications.cfg';

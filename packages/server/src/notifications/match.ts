@@ -1,6 +1,6 @@
 /** Which targets are told of an event. Pure. */
 import { parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
-import { type Section, sectionValue, sectionValues } from '../cluster/section-document.ts';
+import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
 
 export const severities = ['info', 'notice', 'warning', 'error', 'unknown'] as const;
 export type Severity = (typeof severities)[number];

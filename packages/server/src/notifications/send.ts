@@ -3,8 +3,8 @@ import { hostname } from 'node:os';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
-import { type Section, sectionValue, sectionValues } from '../cluster/section-document.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import { passwordOf } from './config.ts';
 import type { NotificationEvent } from './match.ts';
 

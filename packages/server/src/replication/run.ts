@@ -4,12 +4,13 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { replicationFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import { datacenterOption } from '../cluster/datacenter-options.ts';
-import { callNode } from '../cluster/node-calls.ts';
-import { guestLock } from '../guests/guest-lock.ts';
-import type { GuestServices } from '../guests/guest-services.ts';
-import { demandUnlocked, type GuestType, guestOwner, readGuest } from '../guests/guest-store.ts';
-import { adoptReplica } from '../guests/replication/adopt.ts';
+import { callNode } from '../cluster/rpc/node-calls.ts';
+import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
+import { guestLock } from '../guests/core/guest-lock.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { demandUnlocked, type GuestType, guestOwner, readGuest } from '../guests/core/guest-store.ts';
+import { notify } from '../notifications/outbox.ts';
+import type { TaskContext } from '../tasks/task.ts';
 import {
   forgetReplicationJob,
   noState,
@@ -19,11 +20,10 @@ import {
   requireReplicationJob,
   reverseJob,
   writeReplicationState,
-} from '../guests/replication/jobs.ts';
-import { notify } from '../notifications/outbox.ts';
-import type { TaskContext } from '../tasks/task.ts';
-import { sendVm } from './send.ts';
-import { sendContainer } from './send-container.ts';
+} from './jobs.ts';
+import { sendVm } from './source/send.ts';
+import { sendContainer } from './source/send-container.ts';
+import { adoptReplica } from './target/promote.ts';
 
 /** People are told of the first failure in a row, and of each one after so many more. */
 const reportEvery = 10;

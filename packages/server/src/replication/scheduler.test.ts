@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { MemoryStore } from '../cluster/memory-store.ts';
-import { changeFile, placeGuest, unlocked } from '../guests/guest-store.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { changeFile, placeGuest, unlocked } from '../guests/core/guest-store.ts';
 import { dataPaths } from '../host/paths.ts';
 import { ReplicationScheduler } from './scheduler.ts';
 

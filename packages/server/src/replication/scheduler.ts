@@ -1,17 +1,17 @@
 /** Runs the replication jobs of this node's guests when their time comes, one after the other. */
 import { messageOf } from '@ryokan/api/errors.ts';
-import type { GuestServices } from '../guests/guest-services.ts';
-import { guestOwner, lockOf } from '../guests/guest-store.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestOwner, lockOf } from '../guests/core/guest-store.ts';
+import { guarded } from '../host/unexpected-errors.ts';
 import {
   forgetReplicationJob,
   nextSync,
   type ReplicationJob,
   replicationJobs,
   replicationState,
-} from '../guests/replication/jobs.ts';
-import { markIfOrphaned, markOrphanedReplicas } from '../guests/replication/orphans.ts';
-import { forgetReplica, removeReplica } from '../guests/replication/replica.ts';
-import { guarded } from '../host/unexpected-errors.ts';
+} from './jobs.ts';
+import { markIfOrphaned, markOrphanedReplicas } from './target/orphans.ts';
+import { forgetReplica, removeReplica } from './target/replica.ts';
 
 export interface ReplicationSchedulerParts {
   readonly services: GuestServices;
@@ -85,7 +85,7 @@ export class ReplicationScheduler {
         due.push({ job, time: 0 });
         continue;
       }
-      // It would only fail, and tell people so. Migrations may need the copy of a job that is to go: copy-first.ts.
+      // It would only fail, and tell people so. Migrations may need the copy of a job that is to go: migration/seed-by-replication.ts.
       if (['backup', 'migrate'].includes(lockOf(services, job.vmid) ?? '')) continue;
       const time = nextSync(job, replicationState(store, job.id));
       if (time !== undefined && time <= Date.now() && isOnline(job.target)) due.push({ job, time });

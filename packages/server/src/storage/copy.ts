@@ -10,11 +10,11 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { noSpace } from './image-names.ts';
+import { noSpace } from './images/image-names.ts';
+import { fillImage } from './images/qemu-img.ts';
 import type { StorageManager, Volume } from './manager.ts';
-import { fillImage } from './qemu-img.ts';
-import { copyFile, stagingPath } from './staging.ts';
-import { stagedFileUndo } from './storage-undo.ts';
+import { copyFile, stagingPath } from './uploads/staging.ts';
+import { stagedFileUndo } from './uploads/undos.ts';
 
 export interface CopyServices {
   readonly storage: StorageManager;

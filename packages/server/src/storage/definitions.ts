@@ -5,14 +5,14 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { allStorageOptions, storageTypeFacts } from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../cluster/rehearsal.ts';
-import { type ConfigStore, update } from '../cluster/store.ts';
+import { rehearsed } from '../config-store/dry-run.ts';
+import { type ConfigStore, update } from '../config-store/store.ts';
+import { grantStorageFolders } from './allowed-directories.ts';
 import { parseKeyFile, parseMasterKey } from './datastore/data-key.ts';
 import type { StorageConfig } from './driver.ts';
 import { driverHost, noSecrets, type SecretValues, saveSecrets, withoutSecrets } from './driver-host.ts';
-import { grantStorageFolders } from './node-folders.ts';
-import { isWithin, located, movable, readStorageConfig } from './own-folder.ts';
 import { demandStorageType, findStorageType, type StorageType, storageTypes } from './registry.ts';
+import { isWithin, located, movable, readStorageConfig } from './relative-paths.ts';
 import {
   defaultStorageConfig,
   formatStorageConfig,

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { withClusterLock } from '../cluster/cluster-lock.ts';
-import { type ConfigStore, update } from '../cluster/store.ts';
+import { type ConfigStore, update } from '../config-store/store.ts';
 import type { DriverHost, StorageSecret } from './driver.ts';
 
 /** Places and formats are those of Proxmox VE. */

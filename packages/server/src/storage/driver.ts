@@ -1,9 +1,9 @@
 /**
  * What a storage backend must do. One driver a backend; capabilities say what it can do, and callers ask those
- * instead of comparing driver names. driver-conformance.ts runs the same checks on every driver.
+ * instead of comparing driver names. storage/testing/driver-conformance.ts runs the same checks on every driver.
  */
 import type { FileContent, FileFormat, ImageFormat } from '@ryokan/api/schema/volume-id.ts';
-import type { MustWait } from '../host/hold.ts';
+import type { MustWait } from '../host/process/pause-when-full.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { Datastore } from './datastore/datastore.ts';
 import type { ByteSink, SentState, StreamFormat } from './streams/format.ts';

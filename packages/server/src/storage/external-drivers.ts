@@ -8,11 +8,11 @@ import { pathToFileURL } from 'node:url';
 import { type ErrorCode, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { allStorageOptions, type StorageTypeFacts } from '@ryokan/api/schema/storage-types.ts';
 import { formatImageName, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
-import { run } from '../host/exec.ts';
 import type { Logger } from '../host/log.ts';
+import { run } from '../host/process/exec.ts';
 import type { DriverFactory, DriverHost, StorageConfig, StorageDriver } from './driver.ts';
-import { createFlatDriver, type FlatBackend } from './drivers/flat.ts';
-import { freeDiskNumber } from './image-names.ts';
+import { createFlatDriver, type FlatBackend } from './drivers/block-base.ts';
+import { freeDiskNumber } from './images/image-names.ts';
 import { addStorageType, findStorageType, storageTypes } from './registry.ts';
 import { withVolumeRules } from './volumes.ts';
 
@@ -25,7 +25,7 @@ export interface DriverKit {
   readonly parseVolumeName: typeof parseVolumeName;
   readonly formatImageName: typeof formatImageName;
   readonly freeDiskNumber: typeof freeDiskNumber;
-  /** Makes a driver of the commands of a backend with flat names, see drivers/flat.ts. */
+  /** Makes a driver of the commands of a backend with flat names, see storage/drivers/block-base.ts. */
   flat(config: StorageConfig, backend: FlatBackend): StorageDriver;
 }
 

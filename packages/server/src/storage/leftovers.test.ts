@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { dataPaths } from '../host/paths.ts';
 import { sweepLeftovers } from './leftovers.ts';
-import { stagingPath } from './staging.ts';
+import { stagingPath } from './uploads/staging.ts';
 
 let root: string;
 beforeEach(async () => {

@@ -4,9 +4,9 @@
  */
 import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { removeWithSubvolumes } from '../host/btrfs.ts';
 import { readMounts } from '../host/mount-table.ts';
-import { isAlive } from '../host/procfs.ts';
+import { isAlive } from '../host/process/procfs.ts';
+import { removeWithSubvolumes } from './tools/btrfs.ts';
 
 export interface LeftoverContext {
   readonly paths: { readonly root: string; readonly run: string; readonly storage: string };
@@ -64,7 +64,7 @@ async function hasMounts(path: string): Promise<boolean> {
   return (await readMounts()).some(({ point }) => point === path || point.startsWith(`${path}/`));
 }
 
-/** Mode of a guest's folder for images, see drivers/dir-layout.ts. */
+/** Mode of a guest's folder for images, see storage/drivers/dir/dir-layout.ts. */
 const imageFolderMode = 0o711;
 
 /** Folders of guests' images as the node makes them, with nothing in them. One that somebody has made has other rights. */

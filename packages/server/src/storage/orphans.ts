@@ -1,5 +1,5 @@
 /** Disks that no guest uses: left by a killed task, or by a guest whose configuration is gone. */
-import type { ConfigStore } from '../cluster/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import type { Tasks } from '../tasks/tasks.ts';
 import type { StorageManager, Volume } from './manager.ts';
 import { backendId } from './storage-config.ts';

@@ -12,13 +12,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { keyOf } from './datastore/data-key.ts';
 import type { ContentType, DriverFactory } from './driver.ts';
 import { createPbsDriver, createS3Driver } from './drivers/backup-only.ts';
-import { createBtrfsDriver } from './drivers/btrfs.ts';
-import { createDirDriver } from './drivers/dir.ts';
+import { createBtrfsDriver } from './drivers/btrfs/btrfs.ts';
+import { createDirDriver } from './drivers/dir/dir.ts';
 import { createIscsiDriver } from './drivers/iscsi.ts';
 import { createIscsiDirectDriver } from './drivers/iscsi-direct.ts';
-import { createLvmDriver } from './drivers/lvm.ts';
-import { createLvmThinDriver } from './drivers/lvm-thin.ts';
-import { createCifsDriver, createNfsDriver } from './drivers/network-folder.ts';
+import { createLvmDriver } from './drivers/lvm/lvm.ts';
+import { createLvmThinDriver } from './drivers/lvm/lvm-thin.ts';
+import { createCifsDriver, createNfsDriver } from './drivers/network/network-folder.ts';
 import { createRbdDriver } from './drivers/rbd.ts';
 import { createZfsDriver } from './drivers/zfspool.ts';
 

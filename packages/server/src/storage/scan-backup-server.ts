@@ -1,7 +1,7 @@
 /** Datastores of a Proxmox Backup Server that a user may see. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type BackupServer, BackupServerApi, type BackupServerLogin } from './backup-server/api.ts';
+import { type BackupServer, BackupServerApi, type BackupServerLogin } from './datastore/pbs/api.ts';
 
 interface Datastore {
   readonly store: string;

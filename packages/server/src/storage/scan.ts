@@ -1,10 +1,10 @@
 /** Asks servers and the node's own disks what a storage could use. Every question has a time limit. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError } from '../host/exec.ts';
-import { lvmReport } from '../host/lvm.ts';
-import { runTool, type Tool } from '../host/tools.ts';
-import { zfsRows } from '../host/zfs.ts';
+import { ExecError } from '../host/process/exec.ts';
+import { runTool, type Tool } from '../host/process/tools.ts';
+import { lvmReport } from './tools/lvm.ts';
+import { zfsRows } from './tools/zfs.ts';
 
 const answerWithin = 10_000;
 

@@ -3,13 +3,13 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import { longestSnippet } from '@ryokan/api/methods/qemu-cloudinit.ts';
+import { longestSnippet } from '@ryokan/api/methods/qemu/qemu-cloudinit.ts';
 import { formatVolumeId, isSafeFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../cluster/rehearsal.ts';
+import { rehearsed } from '../config-store/dry-run.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import type { StorageManager } from './manager.ts';
-import { stagingPrefix } from './staging.ts';
+import { stagingPrefix } from './uploads/staging.ts';
 
 export interface Snippet {
   readonly content: string;

@@ -89,7 +89,7 @@ export function defaultStorageConfig(paths: { readonly storage: string }): strin
       storage: 'local',
       type: 'dir',
       properties: {
-        // From the data folder on, see own-folder.ts.
+        // From the data folder on, see relative-paths.ts.
         path: basename(paths.storage),
         content: 'images,rootdir,iso,vztmpl,backup,snippets,import',
         // Snapshots are expected of a first disk; a raw file in a folder has none.

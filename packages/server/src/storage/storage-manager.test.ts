@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { MemoryStore } from '../cluster/memory-store.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
 import type { DriverFactory } from './driver.ts';
-import { createMemoryDriver, type MemoryDriver } from './drivers/memory.ts';
 import type { StorageManager } from './manager.ts';
 import type { StorageTypes } from './registry.ts';
 import { createStorageManager, type StorageManagerOptions } from './storage-manager.ts';
+import { createMemoryDriver, type MemoryDriver } from './testing/memory-driver.ts';
 
 const MiB = 1024 * 1024;
 const document = `memory: one

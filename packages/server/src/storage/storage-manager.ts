@@ -8,12 +8,13 @@ import {
   parseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { demandReal } from '../cluster/rehearsal.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import { demandReal } from '../config-store/dry-run.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
-import { patience } from '../host/patience.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { diskKey, keyFile } from './disk-keys.ts';
+import { SharedRuns } from '../util/coalesce.ts';
+import { patience } from '../util/timeout-factor.ts';
+import { demandStorageFolders, demandVolumeOutsideState, isAboveState } from './allowed-directories.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -28,12 +29,11 @@ import type {
   VolumeInfo,
 } from './driver.ts';
 import { driverHost, secretsRevision } from './driver-host.ts';
-import { addKey, dropKey, formatLuks } from './luks.ts';
+import { diskKey, keyFile } from './images/disk-keys.ts';
+import { addKey, dropKey, formatLuks } from './images/luks.ts';
 import type { StorageManager, StorageSummary, Volume } from './manager.ts';
-import { demandStorageFolders, demandVolumeOutsideState, isAboveState } from './node-folders.ts';
-import { readStorageConfig } from './own-folder.ts';
 import { findStorageType, type StorageTypes, storageTypes } from './registry.ts';
-import { SharedRuns } from './shared-runs.ts';
+import { readStorageConfig } from './relative-paths.ts';
 import { contentOf, isForNode, isOn, mountsItself, storageConfigPath } from './storage-config.ts';
 import { WaitingForSpace } from './waiting-for-space.ts';
 

@@ -1,11 +1,11 @@
 /** What calls about volumes have in common: which volume is meant, what size, whether a guest still uses it. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import type { volumeAllocate } from '@ryokan/api/methods/storage.ts';
+import type { volumeAllocate } from '@ryokan/api/methods/storage/storage.ts';
 import { formatVolumeId, imageFormats, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../cluster/rehearsal.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import { rehearsed } from '../config-store/dry-run.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import type { VolumeFormat } from './driver.ts';
 import type { StorageManager, Volume } from './manager.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { createMemoryDriver } from './drivers/memory.ts';
+import { createMemoryDriver } from './testing/memory-driver.ts';
 import { demandNewest, withVolumeRules } from './volumes.ts';
 
 const mib = 1024 ** 2;

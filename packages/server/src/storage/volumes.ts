@@ -11,8 +11,8 @@ import {
   parseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withOneLook } from '../host/one-look.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { withOneLook } from '../util/operation-cache.ts';
 import type { Datastore } from './datastore/datastore.ts';
 import type {
   AllocateRequest,
@@ -38,7 +38,7 @@ import {
   imageSize,
   noSpace,
   takesDisk,
-} from './image-names.ts';
+} from './images/image-names.ts';
 
 /**
  * `fillLimit`: share of the storage from which on it gets no new volumes; for pools whose guests lose what they write when

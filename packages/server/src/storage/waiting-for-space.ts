@@ -3,7 +3,7 @@
  * another node. The log of the task says so in the same words everywhere.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { MustWait } from '../host/hold.ts';
+import type { MustWait } from '../host/process/pause-when-full.ts';
 import type { StorageManager } from './manager.ts';
 
 /** For a task that fills volumes of several storages. */

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { MemoryStore } from '../cluster/memory-store.ts';
-import type { Section } from '../cluster/section-document.ts';
+import type { Section } from '../config-store/documents/section-document.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
 import { JobScheduler } from './job-scheduler.ts';
 import { claimRun, createJob, jobsCfg, lastRun, removeJob, requireJob } from './jobs.ts';

@@ -2,8 +2,8 @@
  * Starts jobs when their time comes, by one timer to the next of them. A time that passed while no daemon ran is made up for
  * once, for jobs with `repeat-missed`.
  */
-import { type Section, sectionValue } from '../cluster/section-document.ts';
-import type { ConfigStore } from '../cluster/store.ts';
+import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { claimRun, isEnabled, jobs, jobsCfg, lastRun, nextRun } from './jobs.ts';

@@ -6,8 +6,13 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { changeSections, parseSections, type Section, sectionValue } from '../cluster/section-document.ts';
-import { type ConfigStore, ConflictError } from '../cluster/store.ts';
+import {
+  changeSections,
+  parseSections,
+  type Section,
+  sectionValue,
+} from '../config-store/documents/section-document.ts';
+import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 
 export const jobsCfg = 'jobs.cfg';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { processStat } from '../host/procfs.ts';
+import { processStat } from '../host/process/procfs.ts';
 import { NodeDb } from './node-db.ts';
 import { NodeLocks } from './node-locks.ts';
 import type { TaskRow } from './tasks.ts';

@@ -4,9 +4,9 @@
  * for the disk, unlike the config store.
  */
 import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
-import { isAlive } from '../host/procfs.ts';
+import { isAlive } from '../host/process/procfs.ts';
 import { openSqlite, type SqliteDatabase, type SqliteStatement, type SqlValue } from '../host/sqlite.ts';
-import { KeptAnswers } from './kept-answers.ts';
+import { KeptAnswers } from './idempotency-store.ts';
 import type { TaskFilter, TaskRow } from './tasks.ts';
 
 export interface UndoRecord {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { processStat } from '../host/procfs.ts';
+import { processStat } from '../host/process/procfs.ts';
 import type { Locks } from './locks.ts';
 import type { LockOwner, NodeDb } from './node-db.ts';
 

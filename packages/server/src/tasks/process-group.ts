@@ -1,7 +1,7 @@
 /** Programs that a worker has started share its process group; those of a dead worker must not go on working. */
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { processStat } from '../host/procfs.ts';
+import { processStat } from '../host/process/procfs.ts';
 
 /** How long killed processes may take to vanish (ms); one that hangs in the kernel takes for ever. */
 const patience = 3000;

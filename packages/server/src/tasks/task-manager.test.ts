@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { qemuStart } from '@ryokan/api/methods/qemu.ts';
+import { qemuStart } from '@ryokan/api/methods/qemu/qemu.ts';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NodeDb } from './node-db.ts';

@@ -10,7 +10,7 @@ import { availableParallelism } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
-import { returnsMemory } from '../host/node-memory.ts';
+import { returnsMemory } from '../host/process/heap-tuning.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { jsonLines, type ToDaemon, type ToWorker } from './messages.ts';
 

@@ -4,7 +4,7 @@
  * (Web Locks) has the stream and hands its events to the others (BroadcastChannel). When it is closed, another gets the
  * lock; when it hangs or sleeps, a tab that somebody looks at takes the lock from it.
  */
-import { clusterEvents } from '@ryokan/api/methods/cluster.ts';
+import { clusterEvents } from '@ryokan/api/methods/cluster/cluster.ts';
 
 /** Kinds of events that the server sends on a stream without a task. */
 const eventTypes = ['hello', 'resource', 'task', 'config', 'warning'] as const;

@@ -17,7 +17,7 @@ import {
   lxcStatusCurrent,
   lxcStop,
   lxcSuspend,
-} from '@ryokan/api/methods/lxc.ts';
+} from '@ryokan/api/methods/lxc/lxc.ts';
 import {
   qemuConfigGet,
   qemuConfigSet,
@@ -32,7 +32,7 @@ import {
   qemuStatusCurrent,
   qemuStop,
   qemuSuspend,
-} from '@ryokan/api/methods/qemu.ts';
+} from '@ryokan/api/methods/qemu/qemu.ts';
 import type { PlainKey } from '../i18n/index.ts';
 
 export type GuestType = 'qemu' | 'lxc';

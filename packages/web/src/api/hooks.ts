@@ -1,5 +1,5 @@
 /** The lists that the frame always has, and questions many pages ask. */
-import { clusterResources, clusterTasks } from '@ryokan/api/methods/cluster.ts';
+import { clusterResources, clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
 import type { UseQueryResult } from '@tanstack/react-query';
 import { useMemo } from 'react';
 import { type GuestRef, kindOf } from './guest-kinds.ts';

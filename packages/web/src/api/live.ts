@@ -2,8 +2,8 @@
  * Live updates: one event stream of the server patches the cached lists of resources and tasks and marks what else
  * changed as old. Nothing polls. Events arrive in bursts (a node that starts 100 guests), so they are applied together.
  */
-import { clusterResources, clusterTasks } from '@ryokan/api/methods/cluster.ts';
-import { nodeWarnings } from '@ryokan/api/methods/nodes.ts';
+import { clusterResources, clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
+import { nodeWarnings } from '@ryokan/api/methods/node/nodes.ts';
 import { useSyncExternalStore } from 'react';
 import { type EventType, joinEventStream } from './event-stream.ts';
 import { callKey, invalidate, queryClient } from './query.ts';

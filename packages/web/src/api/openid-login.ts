@@ -2,7 +2,7 @@
  * Logins at an OpenID provider. The browser leaves for the provider and comes back to the first address of this server,
  * as the provider knows it; what was begun is kept by the tab alone, so that nobody can slip in a login of their own.
  */
-import { openidAuthUrl, openidLogin } from '@ryokan/api/methods/access-openid.ts';
+import { openidAuthUrl, openidLogin } from '@ryokan/api/methods/access/access-openid.ts';
 import { enter, loginClient } from './session.ts';
 
 const storageKey = 'ryokan.openid';

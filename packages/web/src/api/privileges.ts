@@ -1,5 +1,5 @@
 /** What the user may do with single objects, as far as the server says it. It decides what is offered, not what is allowed. */
-import { accessPermissions } from '@ryokan/api/methods/access.ts';
+import { accessPermissions } from '@ryokan/api/methods/access/access.ts';
 import { useCallback } from 'react';
 import { useCall } from './query.ts';
 import type { Guest } from './rows.ts';

@@ -1,10 +1,10 @@
 /** Starting changes: calls with a message when they fail, and tasks that are followed to their end. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { taskLog, taskStatus } from '@ryokan/api/methods/tasks.ts';
+import { taskLog, taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, textIn } from '@ryokan/api/text.ts';
-import { toast, toastError } from '../components/toasts.tsx';
+import { toast, toastError } from '../components/feedback/toasts.tsx';
 import { translate } from '../i18n/index.ts';
 import { localized } from '../i18n/messages.ts';
 import { describeTask, warningsIn } from '../util/task-text.ts';

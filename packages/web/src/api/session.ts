@@ -6,8 +6,8 @@
 
 import { createClient } from '@ryokan/api/client.ts';
 import { confirmsHeader, type ResultOf, sessionHeader } from '@ryokan/api/method.ts';
-import { accessLogin } from '@ryokan/api/methods/access.ts';
-import { sessionEnd, sessionRenew } from '@ryokan/api/methods/access-sessions.ts';
+import { accessLogin } from '@ryokan/api/methods/access/access.ts';
+import { sessionEnd, sessionRenew } from '@ryokan/api/methods/access/access-sessions.ts';
 import { useSyncExternalStore } from 'react';
 
 export interface Session {

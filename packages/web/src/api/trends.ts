@@ -3,7 +3,7 @@
  * server together, and again each minute while somebody looks.
  */
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { clusterTrends } from '@ryokan/api/methods/measurements.ts';
+import { clusterTrends } from '@ryokan/api/methods/node/metrics.ts';
 import { useCallback, useSyncExternalStore } from 'react';
 import { api } from './session.ts';
 

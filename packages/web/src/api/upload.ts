@@ -1,6 +1,6 @@
 /** Uploading a file with progress. XMLHttpRequest, because fetch tells nothing while it sends. */
 import { ApiError, apiError, fillPath } from '@ryokan/api/client.ts';
-import { storageUpload } from '@ryokan/api/methods/storage.ts';
+import { storageUpload } from '@ryokan/api/methods/storage/storage.ts';
 import { session } from './session.ts';
 
 export interface UploadRequest {

@@ -1,7 +1,7 @@
 /** Storages of a node and what is in them. */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { nodeStorageList, volumeList } from '@ryokan/api/methods/storage.ts';
+import { nodeStorageList, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { useQueries } from '@tanstack/react-query';
 import { callKey, useCall } from './query.ts';
 import { api } from './session.ts';

@@ -3,13 +3,13 @@ import { Link } from 'react-router';
 import { type Guest, isGuest, pathOf, type Resource } from '../api/rows.ts';
 import { useT } from '../i18n/index.ts';
 import { useFormat } from '../util/use-format.ts';
-import { DataTable } from './data-table.tsx';
+import { Measure } from './charts/measure.tsx';
 import { Panel } from './facts.tsx';
-import { Measure } from './measure.tsx';
-import { NoGuests } from './no-guests.tsx';
+import { NoGuests } from './feedback/no-guests.tsx';
 import { ObjectIcon, StateBadge } from './object-icon.tsx';
-import { useGuestActions } from './resource-table.tsx';
-import { noTrend, TrendCell } from './trend-cell.tsx';
+import { DataTable } from './tables/data-table.tsx';
+import { useGuestActions } from './tables/resource-table.tsx';
+import { noTrend, TrendCell } from './tables/trend-cell.tsx';
 
 /** Guests that need attention first, then those that run, in the order of their numbers: an order that stands still. */
 function isTroubled(guest: Guest): boolean {

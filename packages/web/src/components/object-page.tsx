@@ -1,7 +1,7 @@
 import { type ReactNode, type RefObject, Suspense, useEffect, useRef } from 'react';
 import { NavLink } from 'react-router';
 import { useT } from '../i18n/index.ts';
-import { Loading } from './loading.tsx';
+import { Loading } from './feedback/loading.tsx';
 
 export interface PageTab {
   readonly key: string;

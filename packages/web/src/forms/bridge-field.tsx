@@ -1,5 +1,5 @@
 import { Button } from '@patternfly/react-core';
-import { nodeNetwork } from '@ryokan/api/methods/node-network.ts';
+import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
 import { useCall } from '../api/query.ts';
 import { may } from '../api/session.ts';

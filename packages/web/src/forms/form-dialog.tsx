@@ -4,8 +4,8 @@ import { type ReactNode, useId, useState } from 'react';
 import { useTasks } from '../api/hooks.ts';
 import { follow } from '../api/run.ts';
 import { Dialog } from '../components/dialog.tsx';
-import { ErrorNotice } from '../components/error-notice.tsx';
-import { RunningTasks } from '../components/running-tasks.tsx';
+import { ErrorNotice } from '../components/feedback/error-notice.tsx';
+import { RunningTasks } from '../components/feedback/running-tasks.tsx';
 import { useT } from '../i18n/index.ts';
 
 /** The result of a call after which the dialog stays: its next step or a result is to be seen. */

@@ -1,4 +1,4 @@
-import { nodeNatBridge } from '@ryokan/api/methods/nodes.ts';
+import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
 import { follow, taskDone } from '../api/run.ts';
 import { api } from '../api/session.ts';

@@ -1,5 +1,5 @@
 import { checkValue } from '@ryokan/api/check-value.ts';
-import { accessPassword } from '@ryokan/api/methods/access.ts';
+import { accessPassword } from '@ryokan/api/methods/access/access.ts';
 import { useT } from '../i18n/index.ts';
 import { localized } from '../i18n/messages.ts';
 import { TextField } from './fields.tsx';

@@ -1,4 +1,4 @@
-import { scheduleAnalyze } from '@ryokan/api/methods/cluster-jobs.ts';
+import { scheduleAnalyze } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { calendarEventProblem } from '@ryokan/api/schema/calendar-event.ts';
 import { useDeferredValue } from 'react';
 import { useCall } from '../api/query.ts';

@@ -1,11 +1,11 @@
 import { Button, Form, Progress } from '@patternfly/react-core';
-import { checksumAlgorithms, volumeList } from '@ryokan/api/methods/storage.ts';
+import { checksumAlgorithms, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { type DragEvent, type ReactNode, useRef, useState } from 'react';
 import { invalidate } from '../api/query.ts';
 import { taskDone } from '../api/run.ts';
 import { type SpeedSample, speedOf, upload } from '../api/upload.ts';
 import { Dialog } from '../components/dialog.tsx';
-import { ErrorNotice } from '../components/error-notice.tsx';
+import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { useT } from '../i18n/index.ts';
 import { useFormat } from '../util/use-format.ts';
 import { type Choice, SelectField, TextField } from './fields.tsx';

@@ -1,5 +1,5 @@
 import { useConnection } from '../api/live.ts';
-import { Alert } from '../components/alert.tsx';
+import { Alert } from '../components/feedback/alert.tsx';
 import { useT } from '../i18n/index.ts';
 
 /** Says that what is on the page may be old. Lies over the page, so that nothing jumps. */

@@ -4,12 +4,12 @@ import { startLive } from '../api/live.ts';
 import { queryClient } from '../api/query.ts';
 import { announceTaskEnds, setOpeners } from '../api/run.ts';
 import { endedByTime, useSession } from '../api/session.ts';
-import { Loading } from '../components/loading.tsx';
-import { Toasts } from '../components/toasts.tsx';
+import { Loading } from '../components/feedback/loading.tsx';
+import { Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { lazyPage } from '../i18n/lazy-page.ts';
 import { QuorumBanner } from '../pages/datacenter/cluster/quorum-banner.tsx';
-import { dropQuestionOfOtherPage, useQuestion } from '../pages/guest/ask.ts';
+import { dropQuestionOfOtherPage, useQuestion } from '../pages/guest/actions/ask.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { useNarrow } from '../util/use-narrow.ts';
 import { ConnectionBanner } from './connection-banner.tsx';
@@ -20,7 +20,7 @@ import { ResourceTree } from './tree.tsx';
 
 const Palette = lazy(() => import('./palette.tsx'));
 const TaskViewer = lazy(() => import('./task-viewer.tsx'));
-const GuestDialogs = lazyPage('guests', () => import('../pages/guest/guest-dialogs.tsx'));
+const GuestDialogs = lazyPage('guests', () => import('../pages/guest/actions/guest-dialogs.tsx'));
 
 /** Everything inside is for people who are logged in; others go to the login and come back. */
 export function Frame() {

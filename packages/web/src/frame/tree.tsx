@@ -6,9 +6,9 @@ import { useNodeNames, useResources } from '../api/hooks.ts';
 import { useCan } from '../api/privileges.ts';
 import { isGuest, labelOf, offlineReason } from '../api/rows.ts';
 import { DatacenterIcon, ObjectIcon } from '../components/object-icon.tsx';
-import { ContextMenu, type MenuPlace } from '../components/row-menu.tsx';
+import { ContextMenu, type MenuPlace } from '../components/tables/row-menu.tsx';
 import { useT } from '../i18n/index.ts';
-import { guestMenu } from '../pages/guest/guest-menu.ts';
+import { guestMenu } from '../pages/guest/actions/guest-menu.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { type TreeRow, treeRows, typeahead } from './tree-rows.ts';
 

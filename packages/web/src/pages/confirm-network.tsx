@@ -1,11 +1,11 @@
-import { nodeNetworkConfirm } from '@ryokan/api/methods/node-network-trial.ts';
+import { nodeNetworkConfirm } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { useEffect, useState } from 'react';
 import { useParams } from 'react-router';
 import { overNewConnection } from '../api/new-connection.ts';
 import { api } from '../api/session.ts';
-import { Alert } from '../components/alert.tsx';
-import { ErrorNotice } from '../components/error-notice.tsx';
-import { Loading } from '../components/loading.tsx';
+import { Alert } from '../components/feedback/alert.tsx';
+import { ErrorNotice } from '../components/feedback/error-notice.tsx';
+import { Loading } from '../components/feedback/loading.tsx';
 import { useT } from '../i18n/index.ts';
 
 /**

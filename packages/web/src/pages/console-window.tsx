@@ -6,8 +6,8 @@ import { useGuest } from '../api/hooks.ts';
 import { startLive } from '../api/live.ts';
 import { guestState } from '../api/rows.ts';
 import { useSession } from '../api/session.ts';
-import { Loading } from '../components/loading.tsx';
-import { Toasts } from '../components/toasts.tsx';
+import { Loading } from '../components/feedback/loading.tsx';
+import { Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import NotFound from './not-found.tsx';
 
@@ -15,10 +15,10 @@ const VncScreen = lazy(() =>
   import('../components/console/vnc-screen.tsx').then((all) => ({ default: all.VncScreen })),
 );
 const GuestTerminal = lazy(() =>
-  import('./guest/guest-terminal.tsx').then((all) => ({ default: all.GuestTerminal })),
+  import('./guest/console/guest-terminal.tsx').then((all) => ({ default: all.GuestTerminal })),
 );
 const StoppedGuest = lazy(() =>
-  import('./guest/stopped-guest.tsx').then((all) => ({ default: all.StoppedGuest })),
+  import('./guest/console/stopped-guest.tsx').then((all) => ({ default: all.StoppedGuest })),
 );
 
 /** A console in a window of its own: nothing but toolbar and screen. */

@@ -8,13 +8,13 @@ import {
   TextInput,
 } from '@patternfly/react-core';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { accessRealms } from '@ryokan/api/methods/access.ts';
+import { accessRealms } from '@ryokan/api/methods/access/access.ts';
 import { type FormEvent, Suspense, useEffect, useRef, useState } from 'react';
 import { Navigate, useSearchParams } from 'react-router';
 import { useCall } from '../api/query.ts';
 import { type Challenge, login, useSession } from '../api/session.ts';
-import { Alert } from '../components/alert.tsx';
-import { Loading } from '../components/loading.tsx';
+import { Alert } from '../components/feedback/alert.tsx';
+import { Loading } from '../components/feedback/loading.tsx';
 import { Logo } from '../components/logo.tsx';
 import { LanguageMenu, ThemeMenu } from '../frame/masthead.tsx';
 import { useT } from '../i18n/index.ts';

@@ -1,6 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import { Link } from 'react-router';
-import { Empty } from '../components/empty.tsx';
+import { Empty } from '../components/feedback/empty.tsx';
 import { useT } from '../i18n/index.ts';
 
 /** For addresses that lead nowhere, and objects that are gone. */

@@ -10,7 +10,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { MemoryStore } from '../../cluster/memory-store.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { AuditLog } from './audit-log.ts';
 import { queryAudit, verifyAudit } from './audit-query.ts';

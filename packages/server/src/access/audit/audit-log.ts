@@ -9,7 +9,7 @@
  */
 import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ConfigStore, update } from '../../cluster/store.ts';
+import { type ConfigStore, update } from '../../config-store/store.ts';
 import { ensureDir } from '../../host/files.ts';
 import type { Logger } from '../../host/log.ts';
 import { auditFiles, fileName, linesBackwards } from './audit-files.ts';

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import { createInterface } from 'node:readline';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { auditFiles, firstRecord, linesBackwards } from './audit-files.ts';
 import { gapOperation, readChainNote } from './audit-log.ts';
 import {

@@ -6,8 +6,8 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../host/exec.ts';
-import { ConcurrencyLimit } from '../concurrency-limit.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import type { Verdict } from './realm.ts';
 
 const service = 'ryokan';

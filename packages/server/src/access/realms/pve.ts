@@ -1,7 +1,7 @@
 /** Realm pve: users whose password hashes stand in `priv/shadow.cfg` of the config store. */
-import type { ConfigStore } from '../../cluster/store.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess, readShadow } from '../access-documents.ts';
-import { hashPassword, verifyPassword } from '../password.ts';
+import { hashPassword, verifyPassword } from '../auth/password.ts';
 import type { Verdict } from './realm.ts';
 
 export async function checkPvePassword(store: ConfigStore, name: string, password: string): Promise<Verdict> {

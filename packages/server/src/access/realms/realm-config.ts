@@ -14,9 +14,9 @@ import {
   sectionsDigest,
   sectionValue,
   withValues,
-} from '../../cluster/section-document.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
-import type { Reach } from '../../host/network-reach.ts';
+} from '../../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { Reach } from '../../host/net/egress-policy.ts';
 import { readUserConfig } from '../access-documents.ts';
 import { demandManageRealm } from '../delegation.ts';
 

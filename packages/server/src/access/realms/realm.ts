@@ -1,7 +1,7 @@
 /** Realms: where a user's password is checked. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import type { UserConfigView } from '../user-config.ts';
 import { checkPamPassword, setPamPassword } from './pam.ts';
 import { checkPvePassword, setPvePassword } from './pve.ts';

@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { type AccessState, editAccess, readTfaConfig } from '../access-documents.ts';
+import type { Clock } from '../auth/ticket.ts';
 import { demandManage } from '../delegation.ts';
-import type { Clock } from '../ticket.ts';
 import { requireUser } from '../users.ts';
 import { makeRecoveryKeys } from './recovery.ts';
 import { unlock } from './second-factors.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TOTP, URI } from 'otpauth';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../cluster/memory-store.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { type DataPaths, dataPaths } from '../../host/paths.ts';
 import {
@@ -15,7 +15,7 @@ import {
   userCfg,
 } from '../access-documents.ts';
 import { type AccessService, createAccessService } from '../access-service.ts';
-import { ensureTicketKeys } from '../keys.ts';
+import { ensureTicketKeys } from '../auth/keys.ts';
 import { changeUser, removeUser, setPassword } from '../users.ts';
 import { totpLimit } from './second-factors.ts';
 

@@ -6,9 +6,9 @@
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess, readTfaConfig } from '../access-documents.ts';
-import type { Clock } from '../ticket.ts';
+import type { Clock } from '../auth/ticket.ts';
 import { remainingKeys, useRecoveryKey } from './recovery.ts';
 import { factorsOf, isEnabled, type UserFactors } from './tfa-config.ts';
 import { lastCountOf, readTotpUri, stepOfCode, uriOf } from './totp.ts';

@@ -11,8 +11,8 @@ import { webauthnFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { AuthenticationResponseJSON, RegistrationResponseJSON } from '@simplewebauthn/server';
-import { datacenterOption } from '../../cluster/datacenter-options.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import {
   credentialId,
   type FactorEntry,

@@ -6,12 +6,12 @@
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../cluster/rehearsal.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
+import { rehearsed } from '../../config-store/dry-run.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess, readEndedSessions } from '../access-documents.ts';
-import { type Clock, type TicketContent, ticketLife } from '../ticket.ts';
+import { type Clock, type TicketContent, ticketLife } from '../auth/ticket.ts';
 import { endAllOf, endOne } from './ended-sessions.ts';
-import { type Session, SessionBook } from './session-book.ts';
+import { type Session, SessionBook } from './session-registry.ts';
 
 /** The user and client of a login: for the list, and for limits. */
 export interface Origin {

@@ -3,36 +3,40 @@ import { chown, mkdir, readdir, rm, statfs, utimes, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigProperties, newConfigFile, serializeConfigFile } from '../../guests/config-file.ts';
-import type { GuestServices } from '../../guests/guest-services.ts';
-import { readGuest } from '../../guests/guest-store.ts';
+import {
+  type ConfigProperties,
+  newConfigFile,
+  serializeConfigFile,
+} from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest } from '../../guests/core/guest-store.ts';
 import { containerCgroup } from '../../guests/lxc/cgroup.ts';
 import { requireLxcConfig } from '../../guests/lxc/config.ts';
 import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
-import { withMoment } from '../../guests/lxc/copy/moment.ts';
-import { thawContainerUndo } from '../../guests/lxc/freeze.ts';
+import { withMoment } from '../../guests/lxc/copy/point-in-time.ts';
 import { stagePath } from '../../guests/lxc/host-input.ts';
 import { idRanges } from '../../guests/lxc/ids.ts';
-import { isRunning, monitorProcess } from '../../guests/lxc/process.ts';
+import { thawContainerUndo } from '../../guests/lxc/lifecycle/freeze.ts';
+import { isRunning, monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
 import { demandContainerSnapshots } from '../../guests/lxc/snapshot/operations.ts';
+import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import {
   type ContainerVolume,
   containerVolumes,
   type MountHow,
   mountVolumes,
   unmountAll,
-} from '../../guests/lxc/task-mount.ts';
-import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
-import type { VolumeOwner } from '../../guests/lxc/volumes.ts';
-import { ExecError } from '../../host/exec.ts';
+} from '../../guests/lxc/volumes/task-mount.ts';
+import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
+import type { BackupMode } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { readMounts } from '../../host/mount-table.ts';
-import { rootOwner } from '../../host/user-namespace.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { rootOwner } from '../../host/process/user-namespace.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
-import { stagingPath } from '../../storage/staging.ts';
-import { stagedFileUndo } from '../../storage/storage-undo.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { RateLimit } from '../rate-limit.ts';
-import type { BackupMode } from '../vm/read-vm.ts';
+import type { RateLimit } from '../../util/rate-limit.ts';
 import { namesFile } from './changes/last-archive.ts';
 import { type CopiedTree, withCopiedTree } from './copied-tree.ts';
 import { excludeOptions } from './excludes.ts';

@@ -7,13 +7,13 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
-import type { VolumeOwner } from '../../guests/lxc/volumes.ts';
-import { ExecError, run } from '../../host/exec.ts';
+import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../host/mount-table.ts';
-import { rootOwner } from '../../host/user-namespace.ts';
-import { readableSize } from '../../storage/image-names.ts';
-import { stagingPath } from '../../storage/staging.ts';
-import { stagedFileUndo } from '../../storage/storage-undo.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { rootOwner } from '../../host/process/user-namespace.ts';
+import { readableSize } from '../../storage/images/image-names.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
 export interface CopiedTree {

@@ -3,25 +3,34 @@ import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-c
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigProperties, newConfigFile, salvageConfigFile } from '../../guests/config-file.ts';
-import { parseSize } from '../../guests/disk-size.ts';
-import type { GuestServices } from '../../guests/guest-services.ts';
-import { readGuest, writeGuest } from '../../guests/guest-store.ts';
-import { type CreateOptions, makeContainer } from '../../guests/lxc/create.ts';
+import {
+  type ConfigProperties,
+  newConfigFile,
+  salvageConfigFile,
+} from '../../guests/core/config/config-file.ts';
+import { parseSize } from '../../guests/core/config/disk-size.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest, writeGuest } from '../../guests/core/guest-store.ts';
 import { lxcKind } from '../../guests/lxc/kind.ts';
+import { type CreateOptions, makeContainer } from '../../guests/lxc/lifecycle/create.ts';
 import { completeNetDevice, parseNetDevice } from '../../guests/lxc/net-device.ts';
-import { formatVolume, parseVolume, salvageVolume, volumeKind } from '../../guests/lxc/volume-value.ts';
+import {
+  formatVolume,
+  parseVolume,
+  salvageVolume,
+  volumeKind,
+} from '../../guests/lxc/volumes/volume-value.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { DynamicIndex } from '../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../storage/datastore/stored-stream.ts';
 import { readStream } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { isolatedContainerConfig } from '../isolated-config.ts';
-import { noConfig, readContainerConfig } from '../read-config.ts';
-import { keepOldVolumes, removeOldVolumes } from '../replaced-guest.ts';
-import { isOwnedBy, volumesIn } from '../replaced-volumes.ts';
-import type { BackupSource } from '../source.ts';
+import { isolatedContainerConfig } from '../boot-test/isolated-config.ts';
+import { noConfig, readContainerConfig } from '../restore/read-config.ts';
+import { keepOldVolumes, removeOldVolumes } from '../restore/replaced-guest.ts';
+import { isOwnedBy, volumesIn } from '../restore/replaced-volumes.ts';
+import type { BackupSource } from '../restore/source.ts';
 import { volumesInBackup } from './archive-container.ts';
 import { pxarAsTar } from './pxar/reader.ts';
 

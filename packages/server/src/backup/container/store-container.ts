@@ -5,12 +5,12 @@
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestServices } from '../../guests/guest-services.ts';
-import { ByteReader } from '../../host/byte-reader.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
-import { readableSize } from '../../storage/image-names.ts';
+import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import {
   type ArchiveContainerOptions,
   type ArchiveOutput,

@@ -1,12 +1,12 @@
 /** Files in the backup of a container, read by tar in a sandbox. The whole archive goes by for each answer. */
 import { chmod, open } from 'node:fs/promises';
 import { compressionOf, unpacker } from '../../guests/lxc/template/compression.ts';
-import { type RunOptions, run } from '../../host/exec.ts';
-import { sandboxed } from '../../host/sandbox.ts';
-import { withStreamPipe } from '../../host/stream-pipe.ts';
-import { stagingPath } from '../../storage/staging.ts';
+import { type RunOptions, run } from '../../host/process/exec.ts';
+import { sandboxed } from '../../host/process/sandbox.ts';
+import { withStreamPipe } from '../../host/process/stream-pipe.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
 import { storedFiles } from '../container/restore-container.ts';
-import type { BackupSource } from '../source.ts';
+import type { BackupSource } from '../restore/source.ts';
 import type { FoundFile } from './file-system.ts';
 
 const memory = 2 * 1024 ** 3;

@@ -1,8 +1,8 @@
 /** Files on a guest's file system, read by 7-Zip in a sandbox: the node's kernel never mounts what a guest has written. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../host/exec.ts';
-import { sandboxed } from '../../host/sandbox.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { sandboxed } from '../../host/process/sandbox.ts';
 import { extractByGrub, isForGrub, listByGrub } from './grub-files.ts';
 
 export interface FoundFile {

@@ -1,6 +1,6 @@
 /** Partitions and logical volumes as programs write them, and what 7-Zip says of files. */
 import { expect, test, vi } from 'vitest';
-import type { ServedDisk } from '../../host/nbd-server.ts';
+import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { parseTarLine } from './container-files.ts';
 import { parseListing } from './file-system.ts';
 import { parseGrubListing } from './grub-files.ts';

@@ -1,8 +1,8 @@
 /** Files on XFS and btrfs, which 7-Zip does not know: read in the same sandbox by the file systems of the boot loader GRUB. */
 import { mkdir, open, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type RunOptions, run } from '../../host/exec.ts';
-import { type Sandbox, sandboxed } from '../../host/sandbox.ts';
+import { type RunOptions, run } from '../../host/process/exec.ts';
+import { type Sandbox, sandboxed } from '../../host/process/sandbox.ts';
 import type { FoundFile } from './file-system.ts';
 
 const program = '/usr/bin/grub-fstest';

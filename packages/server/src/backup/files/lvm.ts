@@ -2,7 +2,7 @@
  * Logical volumes of LVM2 on one physical volume, found by its own metadata. Those that are linear and lie on it alone; others
  * (thin, mirrored, on several disks) are left out. Format: lvm2, lib/format_text/layout.h.
  */
-import type { ServedDisk } from '../../host/nbd-server.ts';
+import type { ServedDisk } from '../../storage/nbd/server.ts';
 import type { Slice } from './sliced-disk.ts';
 
 const sector = 512;

@@ -2,7 +2,7 @@
  * The partitions and logical volumes on a disk. What stands there is the guest's: every number is checked against the disk, and
  * what makes no sense is left out.
  */
-import type { ServedDisk } from '../../host/nbd-server.ts';
+import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { logicalVolumes } from './lvm.ts';
 import { SlicedDisk } from './sliced-disk.ts';
 

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../host/exec.ts';
-import { NbdServer, type ServedDisk } from '../../host/nbd-server.ts';
-import { stagingPath } from '../../storage/staging.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { NbdServer, type ServedDisk } from '../../storage/nbd/server.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
 
 /** Until the file has the size of the disk (ms). */
 const patience = 20_000;

@@ -1,6 +1,6 @@
 /** A part of a disk, or several parts behind each other, as a disk of its own. */
-import type { Extent } from '../../host/nbd-client.ts';
-import type { ServedDisk } from '../../host/nbd-server.ts';
+import type { Extent } from '../../storage/nbd/client.ts';
+import type { ServedDisk } from '../../storage/nbd/server.ts';
 
 /** Bytes of the disk below. */
 export interface Slice {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Extent } from '../../host/nbd-client.ts';
+import type { Extent } from '../../storage/nbd/client.ts';
 import { rangesOf } from './archive-disk.ts';
 
 const k = 1024;

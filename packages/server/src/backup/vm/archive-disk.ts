@@ -1,6 +1,6 @@
 /** Reads a disk over NBD into an archive. What it has not written to costs no reading. */
-import { longestRange, type NbdClient } from '../../host/nbd-client.ts';
-import type { ReadPace } from '../rate-limit.ts';
+import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
+import type { ReadPace } from '../../util/rate-limit.ts';
 import { clusterSize } from '../vma/layout.ts';
 import type { VmaWriter } from '../vma/writer.ts';
 

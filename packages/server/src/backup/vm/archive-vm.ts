@@ -1,13 +1,13 @@
 /** Backup of a virtual machine into a VMA archive. */
 import { msg } from '@ryokan/api/text.ts';
-import { readableSize } from '../../storage/image-names.ts';
+import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
+import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { PackedFile } from '../packed-file.ts';
-import type { ReadPace } from '../rate-limit.ts';
+import type { ReadPace } from '../../util/rate-limit.ts';
+import type { PackedFile } from '../compress.ts';
 import { VmaWriter } from '../vma/writer.ts';
 import { archiveDisk } from './archive-disk.ts';
 import { deviceOf } from './disk-map.ts';
-import type { VmContent } from './read-vm.ts';
 
 export async function archiveVm(
   vmid: number,

@@ -8,7 +8,7 @@ import {
   newConfigFile,
   salvageConfigFile,
   serializeConfigFile,
-} from '../../guests/config-file.ts';
+} from '../../guests/core/config/config-file.ts';
 
 export interface MappedDisk {
   /** `scsi0` */

@@ -6,19 +6,19 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestServices } from '../../guests/guest-services.ts';
-import { imageNode } from '../../guests/qemu/block-graph.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type Mirror, untilJobs } from '../../guests/qemu/copy/block-jobs.ts';
-import { withQmp } from '../../guests/qemu/power.ts';
-import { startGuest } from '../../guests/qemu/start.ts';
-import { run } from '../../host/exec.ts';
-import { NbdServer } from '../../host/nbd-server.ts';
+import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
+import { startGuest } from '../../guests/qemu/lifecycle/start.ts';
+import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
+import { run } from '../../host/process/exec.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { StoredDisk } from '../../storage/datastore/stored-disk.ts';
+import { NbdServer } from '../../storage/nbd/server.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { diskIn, disksIn } from '../source.ts';
-import { dropGuestUndo } from '../temporary-guest.ts';
+import { diskIn, disksIn } from '../restore/source.ts';
+import { dropGuestUndo } from '../restore/temporary-guest.ts';
 import { type NewDisk, type RestoreVmOptions, restoreVm } from './restore-vm.ts';
 
 /** Can a guest start from this backup before it is restored? `archive`: path or volume id. */

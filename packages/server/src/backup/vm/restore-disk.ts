@@ -1,5 +1,5 @@
 /** Writes the parts of a disk into its new image: gathered to large writes, several under way at the same time. */
-import type { NbdClient } from '../../host/nbd-client.ts';
+import type { NbdClient } from '../../storage/nbd/client.ts';
 
 const writeSize = 1024 ** 2;
 const writesAhead = 4;

@@ -4,12 +4,11 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigProperties, newConfigFile } from '../../guests/config-file.ts';
-import { formatSize } from '../../guests/disk-size.ts';
-import type { GuestServices } from '../../guests/guest-services.ts';
-import { readGuest, writeGuest } from '../../guests/guest-store.ts';
+import { type ConfigProperties, newConfigFile } from '../../guests/core/config/config-file.ts';
+import { formatSize } from '../../guests/core/config/disk-size.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest, writeGuest } from '../../guests/core/guest-store.ts';
 import { makeCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
-import { withMac, withNewMac } from '../../guests/qemu/create.ts';
 import {
   formatDrive,
   isCdrom,
@@ -18,17 +17,18 @@ import {
   salvageDrive,
 } from '../../guests/qemu/drive-value.ts';
 import { qemuKind } from '../../guests/qemu/kind.ts';
+import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
-import { readableSize } from '../../storage/image-names.ts';
-import { type NewImage, withNewImage } from '../../storage/image-server.ts';
-import { stagedFileUndo } from '../../storage/storage-undo.ts';
+import { readableSize } from '../../storage/images/image-names.ts';
+import { type NewImage, withNewImage } from '../../storage/images/image-server.ts';
+import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { isolatedVmConfig } from '../isolated-config.ts';
-import type { RateLimit } from '../rate-limit.ts';
-import { keepOldVolumes, removeOldVolumes } from '../replaced-guest.ts';
-import type { Replacement } from '../replaced-volumes.ts';
-import type { BackupSource } from '../source.ts';
+import type { RateLimit } from '../../util/rate-limit.ts';
+import { isolatedVmConfig } from '../boot-test/isolated-config.ts';
+import { keepOldVolumes, removeOldVolumes } from '../restore/replaced-guest.ts';
+import type { Replacement } from '../restore/replaced-volumes.ts';
+import type { BackupSource } from '../restore/source.ts';
 import { configFromBackup, type MappedDisk } from './disk-map.ts';
 import { RestoredDisk } from './restore-disk.ts';
 import { type VmSource, withVmSource } from './vm-source.ts';

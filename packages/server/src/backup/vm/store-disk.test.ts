@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { chunkSize, sha256 } from '../../storage/datastore/index-file.ts';
-import { RateLimit } from '../rate-limit.ts';
+import { RateLimit } from '../../util/rate-limit.ts';
 import { VmaWriter } from '../vma/writer.ts';
 import { archiveDisk } from './archive-disk.ts';
 import { storeDisk } from './store-disk.ts';

@@ -1,13 +1,13 @@
 /** Reads a disk into a datastore. Only chunks that may have changed are read, only new ones are written. */
 import { open } from 'node:fs/promises';
-import { inLanes } from '../../host/in-lanes.ts';
-import { longestRange, type NbdClient } from '../../host/nbd-client.ts';
-import { withMemory } from '../../host/reused-memory.ts';
+import type { DirectImage } from '../../guests/qemu/point-in-time/fleecing.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
 import { chunkSize, FixedIndex } from '../../storage/datastore/index-file.ts';
-import type { ReadPace } from '../rate-limit.ts';
+import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
+import { withMemory } from '../../util/buffer-pool.ts';
+import { inLanes } from '../../util/map-concurrent.ts';
+import type { ReadPace } from '../../util/rate-limit.ts';
 import { readSize } from './archive-disk.ts';
-import type { DirectImage } from './moment.ts';
 
 export interface StoreDiskOptions extends ReadPace {
   /** The disk in the last backup, and what has changed since. */

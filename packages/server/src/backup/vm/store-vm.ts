@@ -1,12 +1,12 @@
 /** Backup of a virtual machine into a datastore: only what has changed since the last one is read and stored. */
 import { msg } from '@ryokan/api/text.ts';
+import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import type { NewBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
-import { readableSize } from '../../storage/image-names.ts';
+import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { ReadPace } from '../rate-limit.ts';
+import type { ReadPace } from '../../util/rate-limit.ts';
 import { deviceOf } from './disk-map.ts';
-import type { VmContent } from './read-vm.ts';
 import { storeDisk } from './store-disk.ts';
 
 export interface LastDisk {

@@ -1,11 +1,12 @@
 /** A backup of a virtual machine to be read: a VMA archive, or a deduplicated backup of a datastore. */
-import { inLanes } from '../../host/in-lanes.ts';
-import { withMemory } from '../../host/reused-memory.ts';
+
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { FixedIndex } from '../../storage/datastore/index-file.ts';
-import { noConfig } from '../read-config.ts';
-import { type BackupSource, disksIn, indexIn } from '../source.ts';
-import { withUnpacked } from '../unpacked-file.ts';
+import { withMemory } from '../../util/buffer-pool.ts';
+import { inLanes } from '../../util/map-concurrent.ts';
+import { withUnpacked } from '../restore/decompress.ts';
+import { noConfig } from '../restore/read-config.ts';
+import { type BackupSource, disksIn, indexIn } from '../restore/source.ts';
 import { readVmaHeader, readVmaPieces } from '../vma/reader.ts';
 
 /** Takes the parts of a disk, each once; those of one disk may come in any order. */

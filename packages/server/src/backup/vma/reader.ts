@@ -1,7 +1,7 @@
 /** Reads an archive as a stream and refuses what is damaged, as far as the format lets that be seen: headers and order. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { ByteReader } from '../../host/byte-reader.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 import {
   at,
   blockSize,

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type CgroupMounts, cgroupMounts } from '../../host/cgroup.ts';
 import { errorCode, readTextIfPresent } from '../../host/files.ts';
+import { type CgroupMounts, cgroupMounts } from '../../host/process/cgroup.ts';
 
 /** How long the last processes of a container may take to end (ms), and between two looks: version 1 has no event. */
 const patience = 5000;
@@ -59,7 +59,7 @@ export interface ContainerCgroup {
   remove(): Promise<void>;
 }
 
-/** `parent`: the group of the node, see host/control-group-name.ts. */
+/** `parent`: the group of the node, see host/process/cgroup-name.ts. */
 export function containerCgroup(vmid: number, parent: string): ContainerCgroup {
   const name = join(parent, String(vmid));
   const { v1, v2 } = cgroupMounts();

@@ -1,7 +1,7 @@
-/** What a call changes in a container's configuration; the rules of all guests are in ../config-change.ts. */
+/** What a call changes in a container's configuration; the rules of all guests are in guests/core/config/config-change.ts. */
 import { lxcConfigFields, lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
-import { type ConfigChange, configChanges, readChange } from '../config-change.ts';
-import { salvageVolume, volumeKind } from './volume-value.ts';
+import { type ConfigChange, configChanges, readChange } from '../core/config/config-change.ts';
+import { salvageVolume, volumeKind } from './volumes/volume-value.ts';
 
 /** Keys that hold at once, also while the container runs: it does not see them, or not before its next start. */
 const immediate: ReadonlySet<string> = new Set(

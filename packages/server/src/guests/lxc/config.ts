@@ -5,8 +5,8 @@ import { featureFields, type LxcConfig, lxcStoredFields } from '@ryokan/api/sche
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import type { Static, TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigProperties } from '../config-file.ts';
-import { type ConfigReading, readValues, requireValid } from '../config-values.ts';
+import type { ConfigProperties } from '../core/config/config-file.ts';
+import { type ConfigReading, readValues, requireValid } from '../core/config/config-values.ts';
 
 export type { LxcConfig };
 

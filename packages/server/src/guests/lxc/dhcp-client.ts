@@ -9,13 +9,13 @@ import { join } from 'node:path';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { claimPidFile, readPidFile } from '../../host/pidfile.ts';
-import { signalProcess } from '../../host/process-end.ts';
-import type { ChangeContext, GuestServices } from '../guest-services.ts';
+import { claimPidFile, readPidFile } from '../../host/process/pidfile.ts';
+import { signalProcess } from '../../host/process/terminate.ts';
+import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import type { LxcConfig } from './config.ts';
-import { systemCalls } from './live/move-mount.ts';
+import { systemCalls } from './hotplug/move-mount.ts';
+import { initProcess } from './lifecycle/process.ts';
 import { parseNetDevice } from './net-device.ts';
-import { initProcess } from './process.ts';
 import { lxcRunPaths } from './run-paths.ts';
 
 const busybox = '/usr/bin/busybox';

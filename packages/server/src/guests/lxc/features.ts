@@ -1,10 +1,10 @@
 /** What the storages of a container's volumes allow, by the same checks that the operations make. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import type { ConfigProperties } from '../config-file.ts';
-import { demandLinkable } from '../copy/clone.ts';
-import type { GuestServices } from '../guest-services.ts';
-import { demandSnapshotFormat } from '../snapshots/operations.ts';
+import type { ConfigProperties } from '../core/config/config-file.ts';
+import { demandLinkable } from '../core/copy/clone.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { demandSnapshotFormat } from '../core/snapshots/operations.ts';
 import { demandCopyable } from './copy/clone.ts';
 import { lxcKind } from './kind.ts';
 import { demandContainerSnapshots } from './snapshot/operations.ts';

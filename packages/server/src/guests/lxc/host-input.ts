@@ -1,5 +1,5 @@
 /** What the node has prepared for a container that starts: together with its configuration it gives LXC's text. */
-import type { IdRange } from '../../host/user-namespace.ts';
+import type { IdRange } from '../../host/process/user-namespace.ts';
 
 /** Folder of a container's own mounts. It is there on the node and empty; each container sees its own mounts in it. */
 export const stage = '/run/ryokan-ct';

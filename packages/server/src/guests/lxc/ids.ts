@@ -1,8 +1,8 @@
 /** Which ids of the node the users of a container are. */
 import { appendFileSync } from 'node:fs';
 import { readTextIfPresent } from '../../host/files.ts';
-import { type IdRange, rangesOf } from '../../host/user-namespace.ts';
-import type { ConfigProperties } from '../config-file.ts';
+import { type IdRange, rangesOf } from '../../host/process/user-namespace.ts';
+import type { ConfigProperties } from '../core/config/config-file.ts';
 import type { LxcConfig } from './config.ts';
 
 /** What every unprivileged container has that says nothing else. */

@@ -2,9 +2,9 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { initProcess } from './process.ts';
+import { run } from '../../host/process/exec.ts';
+import { initProcess } from './lifecycle/process.ts';
 
 interface IpLink {
   readonly ifname: string;

@@ -3,14 +3,14 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigProperties } from '../config-file.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { ConfigProperties } from '../core/config/config-file.ts';
+import type { GuestDisk, GuestKind } from '../core/guest-kind.ts';
 import { inSnapshot, isVolumeKey, namesAnywhere, volumeOf } from './config-change.ts';
 import { fillVolume, roomFor } from './copy/fill-volume.ts';
 import { stopDhcpClients } from './dhcp-client.ts';
-import { cleanUpAfter, isRunning } from './process.ts';
-import { formatVolume, parseVolume, volumeKind } from './volume-value.ts';
-import { containerFormat } from './volumes.ts';
+import { cleanUpAfter, isRunning } from './lifecycle/process.ts';
+import { formatVolume, parseVolume, volumeKind } from './volumes/volume-value.ts';
+import { containerFormat } from './volumes/volumes.ts';
 
 export const lxcKind: GuestKind = {
   type: 'lxc',

@@ -8,9 +8,9 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { run } from '../../host/exec.ts';
 import { readTextIfPresent } from '../../host/files.ts';
-import type { GuestServices } from '../guest-services.ts';
+import { run } from '../../host/process/exec.ts';
+import type { GuestServices } from '../core/guest-services.ts';
 import { lxcfsRoot } from './host-input.ts';
 
 const program = '/usr/bin/lxcfs';

@@ -1,24 +1,24 @@
 /** Work on the file systems of a container: giving freed space back, checking, mounting them on the node. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
 import { type MountedSpace, mountedSpace } from '../../host/mounted-space.ts';
+import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { parseSize } from '../disk-size.ts';
-import type { GuestServices } from '../guest-services.ts';
-import { demandUnlocked, readGuest, type StoredGuest, unlocked, writeGuest } from '../guest-store.ts';
-import { checkFileSystem } from './file-system.ts';
+import { parseSize } from '../core/config/disk-size.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { demandUnlocked, readGuest, type StoredGuest, unlocked, writeGuest } from '../core/guest-store.ts';
 import { stagePath } from './host-input.ts';
-import { containerLock } from './power.ts';
-import { isRunning, monitorProcess } from './process.ts';
+import { containerLock } from './lifecycle/power.ts';
+import { isRunning, monitorProcess } from './lifecycle/process.ts';
+import { checkFileSystem } from './volumes/file-system.ts';
 import {
   type ContainerVolume,
   containerVolumes,
   mountVolumes,
   unmountAll,
   withVolume,
-} from './task-mount.ts';
-import { volumeOwner } from './volume-owner.ts';
+} from './volumes/task-mount.ts';
+import { volumeOwner } from './volumes/volume-owner.ts';
 
 /** The lock key while volumes are mounted on the node for a person. */
 const mountedLock = 'mounted';

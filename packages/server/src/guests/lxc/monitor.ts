@@ -6,15 +6,15 @@
 import { type FSWatcher, watch } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { waitForExit } from '../../host/process-end.ts';
-import { isAlive } from '../../host/procfs.ts';
-import { endedOutsideTask } from '../guest-ended.ts';
-import type { GuestServices } from '../guest-services.ts';
-import type { RunningGuest } from '../running-guests.ts';
+import { isAlive } from '../../host/process/procfs.ts';
+import { waitForExit } from '../../host/process/terminate.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { endedOutsideTask } from '../core/on-exit.ts';
+import type { RunningGuest } from '../core/running-guests.ts';
 import { containerCgroup } from './cgroup.ts';
 import { lxcKind } from './kind.ts';
-import { containerReading } from './measure.ts';
-import { initProcess, isRunning, lastEnd, leftovers, monitorProcess } from './process.ts';
+import { initProcess, isRunning, lastEnd, leftovers, monitorProcess } from './lifecycle/process.ts';
+import { containerReading } from './metrics.ts';
 
 /** How often each container is looked at (ms). */
 const lookEvery = 5_000;

@@ -1,14 +1,14 @@
 /** The node's end of a container's network device: a veth pair, one end in the bridge, the other the container's. */
 import { type LxcConfig, type LxcNet, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { deviceMtu } from '../../network/bridge.ts';
 import type { FirewallNetDevice } from '../../network/firewall/compile-guest.ts';
 import { guardGuest } from '../../network/firewall/guard.ts';
 import { demandBridge, type TapSettings } from '../../network/tap.ts';
 import { createVeth, vethName } from '../../network/veth.ts';
-import type { GuestServices } from '../guest-services.ts';
-import { freshMac } from '../mac-address.ts';
+import { freshMac } from '../core/config/mac-address.ts';
+import type { GuestServices } from '../core/guest-services.ts';
 import { fieldsOfKey } from './config.ts';
 import type { PreparedNetDevice } from './host-input.ts';
 

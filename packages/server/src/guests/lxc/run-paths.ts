@@ -15,7 +15,7 @@ export interface LxcRunPaths {
   readonly ended: string;
   /** Names the hook script that waits for the end of the container. */
   readonly hook: string;
-  /** Why changes of the running container wait for its next start: waiting-reasons.ts. */
+  /** Why changes of the running container wait for its next start: guests/core/config/pending-reasons.ts. */
   readonly waiting: string;
   /** Where a volume is mounted while a task works on it. */
   readonly mount: string;

@@ -3,12 +3,12 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../cluster/rehearsal.ts';
-import type { ConfigChange } from '../config-change.ts';
-import type { ChangeContext, GuestServices } from '../guest-services.ts';
-import { demandUnlocked, readGuest, writeGuest } from '../guest-store.ts';
-import { approveScript } from '../hookscript.ts';
-import type { Problems } from '../live-outcome.ts';
+import { rehearsed } from '../../config-store/dry-run.ts';
+import type { ConfigChange } from '../core/config/config-change.ts';
+import type { Problems } from '../core/config/hotplug-result.ts';
+import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
+import { demandUnlocked, readGuest, writeGuest } from '../core/guest-store.ts';
+import { approveScript } from '../core/hookscript.ts';
 import { requireLxcConfig } from './config.ts';
 import {
   applyPending,
@@ -18,13 +18,13 @@ import {
   namesAnywhere,
   volumeOf,
 } from './config-change.ts';
+import { applyToRunning } from './hotplug/apply.ts';
 import { idRanges, isUnprivileged } from './ids.ts';
-import { applyToRunning } from './live/apply.ts';
+import { isRunning } from './lifecycle/process.ts';
 import { completeNetDevice } from './net-device.ts';
-import { removeVolumes } from './owned-volumes.ts';
-import { isRunning } from './process.ts';
-import { newVolumeRequest, parseVolume } from './volume-value.ts';
-import { prepareVolume } from './volumes.ts';
+import { removeVolumes } from './volumes/owned-volumes.ts';
+import { newVolumeRequest, parseVolume } from './volumes/volume-value.ts';
+import { prepareVolume } from './volumes/volumes.ts';
 
 export interface UpdateOptions {
   readonly change: ConfigChange;

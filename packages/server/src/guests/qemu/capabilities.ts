@@ -1,7 +1,7 @@
 /** What the installed QEMU offers: CPU models and machine types. QEMU is asked once for each of its versions. */
 import { statSync } from 'node:fs';
-import { run } from '../../host/exec.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
 import { qemuProgram } from './qemu-facts.ts';
 
 export interface CpuModel {
@@ -43,7 +43,7 @@ export async function qemuCapabilities(cacheFile: string): Promise<QemuCapabilit
   return found;
 }
 
-/** Models by instruction set level, which the command line builds itself; see devices/cpu.ts. */
+/** Models by instruction set level, which the command line builds itself; see guests/qemu/command-line/devices/cpu.ts. */
 const levels = ['x86-64-v2', 'x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4'];
 const amd = /^(EPYC|Opteron|athlon|phenom)/;
 const intel =

@@ -1,6 +1,6 @@
 import type { ParameterError } from '@ryokan/api/errors.ts';
 import { describe, expect, test } from 'vitest';
-import { type GuestConfigFile, newConfigFile, parseConfigFile } from '../config-file.ts';
+import { type GuestConfigFile, newConfigFile, parseConfigFile } from '../core/config/config-file.ts';
 import {
   applyPending,
   type ConfigChange,

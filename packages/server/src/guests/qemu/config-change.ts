@@ -8,10 +8,16 @@ import {
 } from '@ryokan/api/schema/qemu-config.ts';
 import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigChange, configChanges, readChange } from '../config-change.ts';
+import { type ConfigChange, configChanges, readChange } from '../core/config/config-change.ts';
 import { isCdrom, isCloudInit, namesVolume, salvageDrive } from './drive-value.ts';
 
-export { allProperties, type ConfigChange, pendingRows, shownValue, withPending } from '../config-change.ts';
+export {
+  allProperties,
+  type ConfigChange,
+  pendingRows,
+  shownValue,
+  withPending,
+} from '../core/config/config-change.ts';
 
 /** Keys that hold at once, also while the guest runs: they say nothing to QEMU (those of cloud-init: to its next image). */
 const immediate: ReadonlySet<string> = new Set([

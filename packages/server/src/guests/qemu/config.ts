@@ -5,8 +5,8 @@ import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/pr
 import { type QemuConfig, type QemuConfigKey, qemuStoredFields } from '@ryokan/api/schema/qemu-config.ts';
 import type { Static, TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { ConfigProperties } from '../config-file.ts';
-import { type ConfigReading, readValues, requireValid, wrongText } from '../config-values.ts';
+import type { ConfigProperties } from '../core/config/config-file.ts';
+import { type ConfigReading, readValues, requireValid, wrongText } from '../core/config/config-values.ts';
 
 const schemas = qemuStoredFields as unknown as Readonly<Record<string, TSchema>>;
 

@@ -2,10 +2,10 @@
 import { chownSync, closeSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
-import { keyId } from '../../storage/disk-keys.ts';
-import { stagingPath } from '../../storage/staging.ts';
-import type { GuestServices } from '../guest-services.ts';
-import { type QmpClient, QmpError } from './qmp-client.ts';
+import { keyId } from '../../storage/images/disk-keys.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { type QmpClient, QmpError } from './qmp/client.ts';
 
 /** An open file with the key that has no name any more; the caller closes it. */
 export async function openDiskKey(

@@ -3,13 +3,13 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../cluster/rehearsal.ts';
+import { rehearsed } from '../../config-store/dry-run.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
-import { stagedFileUndo } from '../../storage/storage-undo.ts';
-import type { ConfigProperties } from '../config-file.ts';
-import { settleCopyUndo } from '../copy/undo-names.ts';
-import { formatSize } from '../disk-size.ts';
-import type { ChangeContext, GuestServices } from '../guest-services.ts';
+import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import type { ConfigProperties } from '../core/config/config-file.ts';
+import { formatSize } from '../core/config/disk-size.ts';
+import { settleCopyUndo } from '../core/copy/undo-names.ts';
+import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { demandOneCloudInit, makeCloudInitDrive, newCloudInitStorage } from './cloud-init/drive.ts';
 import { isVolumeKey } from './config-change.ts';
 import {

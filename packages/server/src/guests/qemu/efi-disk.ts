@@ -6,9 +6,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 
 import type { VolumeFormat } from '../../storage/driver.ts';
-import { fillImage } from '../../storage/qemu-img.ts';
-import type { GuestServices } from '../guest-services.ts';
-import { ovmfFiles } from './devices/machine.ts';
+import { fillImage } from '../../storage/images/qemu-img.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { ovmfFiles } from './command-line/devices/machine.ts';
 import { type DriveValue, formatDrive } from './drive-value.ts';
 import { ovmfFolder } from './qemu-facts.ts';
 

@@ -1,5 +1,5 @@
 /** The user that QEMU runs as. */
-import { findGroup, guestUser, requireUser } from '../../host/users.ts';
+import { findGroup, guestUser, requireUser } from '../../host/process/users.ts';
 
 /**
  * The group is that of /dev/kvm where there is one: Node.js drops supplementary groups when it changes the user.

@@ -10,7 +10,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { importableFormat, importableFormats, tryParseArchiveMember } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ImageSource, VolumeFormat } from '../../storage/driver.ts';
-import { readableSize } from '../../storage/image-names.ts';
+import { readableSize } from '../../storage/images/image-names.ts';
+import { fillImage } from '../../storage/images/qemu-img.ts';
+import { imageFormatAt } from '../../storage/images/untrusted-image.ts';
 import {
   type ForeignImage,
   type ForeignImageSize,
@@ -18,13 +20,11 @@ import {
   withImageServer,
 } from '../../storage/import/foreign-image.ts';
 import { inspectArchive } from '../../storage/import/parser-process.ts';
-import { fillImage } from '../../storage/qemu-img.ts';
-import { stagingPath } from '../../storage/staging.ts';
-import { stagedFileUndo } from '../../storage/storage-undo.ts';
-import { imageFormatAt } from '../../storage/untrusted-image.ts';
-import { bandwidthLimit } from '../copy/bandwidth.ts';
-import { demandFree } from '../free-space.ts';
-import type { ChangeContext, GuestServices } from '../guest-services.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import { bandwidthLimit } from '../core/copy/bandwidth.ts';
+import { demandFree } from '../core/free-space.ts';
+import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 
 export interface ImportRequest {
   /** Configuration key of the disk, for messages. */

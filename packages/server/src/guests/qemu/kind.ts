@@ -1,11 +1,11 @@
 /** Virtual machines, as the operations see them that are the same for every kind of guest. */
 import { qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
-import { fillImageVolume } from '../copy/volume-copy.ts';
-import type { GuestKind } from '../guest-kind.ts';
+import { fillImageVolume } from '../core/copy/volume-copy.ts';
+import type { GuestKind } from '../core/guest-kind.ts';
 import { inSnapshot, isVolumeKey, namesAnywhere, volumeOf } from './config-change.ts';
 import { disksOf } from './copy/guest-disks.ts';
 import { formatDrive, parseDrive } from './drive-value.ts';
-import { cleanUpAfter, isRunning } from './process.ts';
+import { cleanUpAfter, isRunning } from './lifecycle/process.ts';
 
 export const qemuKind: GuestKind = {
   type: 'qemu',

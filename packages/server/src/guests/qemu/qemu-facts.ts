@@ -1,8 +1,8 @@
 /** Facts about the QEMU of this machine, found once a process. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { run } from '../../host/exec.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
 
 export const qemuProgram = '/usr/bin/qemu-system-x86_64';
 /** Debian's package ovmf. */

@@ -3,10 +3,9 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { formatSize, parseSize } from '../disk-size.ts';
-import type { ChangeContext, GuestServices } from '../guest-services.ts';
-import { readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
-import { rootNode } from './block-graph.ts';
+import { formatSize, parseSize } from '../core/config/disk-size.ts';
+import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
+import { readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
   type DriveValue,
@@ -16,8 +15,9 @@ import {
   newVolumeRequest,
   parseDrive,
 } from './drive-value.ts';
-import { guestLock, withQmp } from './power.ts';
-import { isRunning } from './process.ts';
+import { guestLock, withQmp } from './lifecycle/power.ts';
+import { isRunning } from './lifecycle/process.ts';
+import { rootNode } from './qmp/block-graph.ts';
 
 /**
  * Refuses a new disk larger than what is free on its storage. Volumes are thin, so a smaller one may still not fit

@@ -1,7 +1,7 @@
 /** Sockets and files of one QEMU guest of this node. */
 import { join } from 'node:path';
 import type { DataPaths } from '../../host/paths.ts';
-import { type GuestRunPaths, guestRunPaths } from './host-input.ts';
+import { type GuestRunPaths, guestRunPaths } from './command-line/host-input.ts';
 
 export interface QemuRunPaths extends GuestRunPaths {
   /** What QEMU writes to its standard output and error. */
@@ -19,7 +19,7 @@ export interface QemuRunPaths extends GuestRunPaths {
   readonly nbd: string;
   /** Names the hook script that waits for the end of this QEMU. */
   readonly hook: string;
-  /** Why changes of the running guest wait for its next start: waiting-reasons.ts. */
+  /** Why changes of the running guest wait for its next start: guests/core/config/pending-reasons.ts. */
   readonly waiting: string;
   /** PCI functions that the guest has, and huge pages that were taken for it; both as JSON. */
   readonly hostpci: string;

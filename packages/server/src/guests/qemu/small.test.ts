@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../cluster/memory-store.ts';
-import { parseStartup } from '../bulk.ts';
-import { formatSize, parseSize } from '../disk-size.ts';
-import { freshMac } from '../mac-address.ts';
-import { nextVmid } from '../next-vmid.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { formatSize, parseSize } from '../core/config/disk-size.ts';
+import { freshMac } from '../core/config/mac-address.ts';
+import { nextVmid } from '../core/next-vmid.ts';
+import { parseStartup } from '../startup-order.ts';
 import { parseCpuModels, parseMachines } from './capabilities.ts';
-import { withMac } from './create.ts';
 import { newVolumeRequest, parseDrive } from './drive-value.ts';
+import { withMac } from './lifecycle/create.ts';
 
 describe('startup order', () => {
   test.each([

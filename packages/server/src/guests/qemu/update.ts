@@ -4,15 +4,16 @@ import { join } from 'node:path';
 import { digestMismatch, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../cluster/rehearsal.ts';
-import type { ConfigStore } from '../../cluster/store.ts';
-import type { ChangeContext, GuestServices } from '../guest-services.ts';
-import { demandUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
-import { approveScript } from '../hookscript.ts';
-import type { Problems } from '../live-outcome.ts';
+import { rehearsed } from '../../config-store/dry-run.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { Problems } from '../core/config/hotplug-result.ts';
+import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
+import { demandUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
+import { approveScript } from '../core/hookscript.ts';
 import { hasChanges, recordChanges } from './cloud-init/changes.ts';
 import { cloudInitKey } from './cloud-init/drive.ts';
 import { regenerateCloudInit } from './cloud-init/regenerate.ts';
+import { pinMachine } from './command-line/machine-pin.ts';
 import {
   applyPending,
   type ConfigChange,
@@ -21,7 +22,6 @@ import {
   mergeChange,
   namesAnywhere,
 } from './config-change.ts';
-import { withMac } from './create.ts';
 import { demandDistinctVolumes, planVolumes, prepareDrive, removeVolumes } from './disks.ts';
 import {
   formatDrive,
@@ -35,8 +35,8 @@ import { guestAccount } from './guest-account.ts';
 import { hashGuestPassword } from './guest-password.ts';
 import { applyToRunning } from './hotplug/apply.ts';
 import { hotplugFeatures } from './hotplug-features.ts';
-import { pinMachine } from './machine-pin.ts';
-import { isRunning } from './process.ts';
+import { withMac } from './lifecycle/create.ts';
+import { isRunning } from './lifecycle/process.ts';
 import { qemuVersion } from './qemu-facts.ts';
 
 export interface UpdateOptions {

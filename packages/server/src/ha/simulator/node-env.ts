@@ -1,7 +1,7 @@
 /** What manager and agent of a simulated node see. */
 import type { Ending, Env, NodeSight, Outcome, Revised, Work } from '../env.ts';
-import { failureEvent, type NodeFailure } from '../failure-report.ts';
-import type { Load } from '../load.ts';
+import type { Load } from '../placement/load.ts';
+import { failureEvent, type NodeFailure } from '../runtime/failure-report.ts';
 import type { AgentStatus, ManagerStatus } from '../status.ts';
 import { type Documents, moveGuest, type SimulatedNode, type World } from './world.ts';
 

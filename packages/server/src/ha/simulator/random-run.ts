@@ -3,7 +3,7 @@
  * rule may be broken, and once all faults are over everything has to run again. The same seed gives the same run.
  */
 import type { ServiceConfig } from '../configuration.ts';
-import { effectiveRules } from '../effective-rules.ts';
+import { effectiveRules } from '../placement/effective-rules.ts';
 import { parseRules } from '../rules.ts';
 import { execute } from './commands.ts';
 import { textOfLine } from './play.ts';

@@ -1,7 +1,7 @@
 /** Scenario directories in the public form of the HA simulator of Proxmox VE. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseSections, type Section } from '../../cluster/section-document.ts';
+import { parseSections, type Section } from '../../config-store/documents/section-document.ts';
 import {
   type Configuration,
   isOn,
@@ -12,7 +12,7 @@ import {
   schedulingOf,
   vmidOf,
 } from '../configuration.ts';
-import type { GuestLoad, NodeLoad } from '../load.ts';
+import type { GuestLoad, NodeLoad } from '../placement/load.ts';
 import { groupsAsRules, isSet, parseRules } from '../rules.ts';
 import type { ManagerStatus } from '../status.ts';
 import { bytes } from './commands.ts';

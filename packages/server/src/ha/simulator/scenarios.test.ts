@@ -1,4 +1,4 @@
-/** Plays every scenario of test/ha-scenarios, in the timing of Proxmox VE and in that of Ryokan: the outcome is the same. */
+/** Plays every scenario of test/fixtures/ha-scenarios, in the timing of Proxmox VE and in that of Ryokan: the outcome is the same. */
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { play, textOfLine } from './play.ts';
 import { fileReader, readScenario } from './scenario.ts';
 import { type TimingName, timings } from './timing.ts';
 
-const directory = fileURLToPath(new URL('../../../../../test/ha-scenarios/', import.meta.url));
+const directory = fileURLToPath(new URL('../../../../../test/fixtures/ha-scenarios/', import.meta.url));
 const runs = readdirSync(directory).flatMap((name) =>
   (Object.keys(timings) as TimingName[]).map((timing) => [name, timing] as const),
 );

@@ -1,7 +1,7 @@
 /** Runs managers and agents of all nodes of a simulated cluster, in a fixed order on a fake clock. */
 import { Agent } from '../agent.ts';
 import type { Ending } from '../env.ts';
-import { Manager } from '../manager.ts';
+import { Manager } from '../manager/manager.ts';
 import { NodeEnv } from './node-env.ts';
 import type { Timing } from './timing.ts';
 import type { Documents, Faults, Log, World, WorldOptions } from './world.ts';

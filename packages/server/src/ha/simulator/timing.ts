@@ -1,6 +1,6 @@
 /** How fast a simulated cluster acts. All in seconds. */
 import { type AgentOptions, defaultAgentOptions } from '../agent.ts';
-import { defaultManagerOptions, type ManagerOptions } from '../manager.ts';
+import { defaultManagerOptions, type ManagerOptions } from '../manager/manager.ts';
 
 export interface Timing {
   /** Between two rounds of a node. */

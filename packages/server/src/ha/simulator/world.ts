@@ -4,7 +4,7 @@
  */
 import type { Configuration } from '../configuration.ts';
 import type { Revised, Work } from '../env.ts';
-import type { Load } from '../load.ts';
+import type { Load } from '../placement/load.ts';
 import type { AgentStatus, ManagerStatus } from '../status.ts';
 import { FakeServices } from './fake-service.ts';
 import type { Timing } from './timing.ts';

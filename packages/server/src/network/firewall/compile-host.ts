@@ -51,7 +51,7 @@ export function isNodeEnabled(cluster: FirewallDocument, node: FirewallDocument)
   return isEnabled(cluster) && isOn(optionsOf(node).enable, true);
 }
 
-/** As in Proxmox VE; guests/migration/channel.ts listens there. */
+/** As in Proxmox VE; migration/qemu/channel.ts listens there. */
 const migrationPorts = '60000-60050';
 
 /** Ports of administration: the API, SSH, SPICE, VNC and migration. */

@@ -1,4 +1,4 @@
-/** Golden cases in test/firewall: documents beside the ruleset that they give. RYOKAN_GOLDEN=write makes them anew. */
+/** Golden cases in test/fixtures/firewall: documents beside the ruleset that they give. RYOKAN_GOLDEN=write makes them anew. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { type CompileProblem, compileFirewall, type FirewallInput, removalText }
 import { parseDocument } from './document.ts';
 
 const file = (name: string) =>
-  fileURLToPath(new URL(`../../../../../test/firewall/${name}`, import.meta.url));
+  fileURLToPath(new URL(`../../../../../test/fixtures/firewall/${name}`, import.meta.url));
 const document = (name: string) => parseDocument(readFileSync(file(name), 'utf8'));
 
 const guest = (vmid: number, name: string) => ({

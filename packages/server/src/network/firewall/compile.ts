@@ -1,5 +1,5 @@
 /**
- * Firewall documents to an nftables ruleset. Pure; golden cases stand in test/firewall.
+ * Firewall documents to an nftables ruleset. Pure; golden cases stand in test/fixtures/firewall.
  *
  * Guests' network devices are filtered in family bridge, at the hooks prerouting and postrouting, so that packets from
  * and to the node itself are seen as well as those between guests. The node's own packets are filtered in family inet.

@@ -1,5 +1,5 @@
 /** Where the firewall's documents stand, and the datacenter's as rules see it. */
-import type { ConfigStore } from '../../cluster/store.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { addEntry, entries, type FirewallDocument, formatDocument, parseDocument } from './document.ts';
 
 export const clusterFirewall = 'firewall/cluster.fw';

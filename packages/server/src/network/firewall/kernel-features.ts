@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
+import { run } from '../../host/process/exec.ts';
 import type { BridgeFeatures } from './compile-guest.ts';
 
 const chain = (statement: string) =>

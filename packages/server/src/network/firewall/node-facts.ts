@@ -1,8 +1,8 @@
 /** What the node's own rules rest on: its networks, its bridges, its ports. */
 import { readdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
-import { datacenterOption } from '../../cluster/datacenter-options.ts';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { isBridge, routes } from '../bridge.ts';
 import { natBridge } from '../nat-bridge.ts';
 import { formatRange, parseAddress } from './address.ts';

@@ -9,11 +9,11 @@ import { copyFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../host/exec.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { eachLine } from '../../host/line-file.ts';
-import { commandLine, isAlive } from '../../host/procfs.ts';
-import { findUser } from '../../host/users.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { commandLine, isAlive } from '../../host/process/procfs.ts';
+import { findUser } from '../../host/process/users.ts';
 
 interface LogPaths {
   readonly paths: { readonly root: string; readonly run: string };

@@ -11,15 +11,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { claimPidFile, releasePidFile } from '../../host/pidfile.ts';
-import { uptime } from '../../host/procfs.ts';
+import { run } from '../../host/process/exec.ts';
+import { claimPidFile, releasePidFile } from '../../host/process/pidfile.ts';
+import { uptime } from '../../host/process/procfs.ts';
 import { bootId } from '../host/trial/state.ts';
 import { demandNewConnection } from '../new-connection.ts';
 import { clusterFirewall, nodeFirewall } from './documents.ts';
 import { type FirewallHost, loadedRules } from './guard.ts';
-import { type DocumentChange, takeBack } from './take-back.ts';
+import { type DocumentChange, takeBack } from './revert.ts';
 
 /** From the last change on. */
 export const firewallTrialSeconds = 30;

@@ -1,7 +1,7 @@
 /** The daemon's part of the firewall: rules follow the documents, and come back when others have flushed them. */
 import { messageOf } from '@ryokan/api/errors.ts';
-import { datacenterOptionsPath } from '../../cluster/datacenter-options.ts';
 import { membersPath } from '../../cluster/members-document.ts';
+import { datacenterOptionsPath } from '../../config-store/documents/datacenter-options.ts';
 import type { Logger } from '../../host/log.ts';
 import { nodeFirewall } from './documents.ts';
 import { applyFirewall, checkFirewall, type FirewallHost, firewallState } from './guard.ts';

@@ -4,7 +4,7 @@
  */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import type { nodeNetworkCreate } from '@ryokan/api/methods/node-network.ts';
+import type { nodeNetworkCreate } from '@ryokan/api/methods/network/node-network.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import type { AddressMethod, InterfaceType } from '@ryokan/api/schema/network.ts';
 import { msg } from '@ryokan/api/text.ts';

@@ -5,8 +5,8 @@
 import { readdirSync } from 'node:fs';
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
 import { readTextIfPresent } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
 import { bridgePorts, interfaceExists, isBridge } from '../bridge.ts';
 import { connectPort, isVlanAware } from '../tap.ts';
 import type { TapSettings } from '../tap-plan.ts';

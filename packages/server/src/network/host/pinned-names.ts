@@ -3,8 +3,8 @@
  * eno1 a new name, and the configuration would speak of an interface that is gone.
  */
 import { existsSync } from 'node:fs';
-import { run } from '../../host/exec.ts';
 import { readTextIfPresent } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
 
 /** As `ip -json link` prints it: `permaddr` only where the interface has another address now, as ports of a bond have. */

@@ -1,6 +1,6 @@
 /** What ifupdown2 itself finds wrong with a configuration, without loading it. */
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
+import { run } from '../../host/process/exec.ts';
 
 /** Exit code of ifupdown2 while another call of it is at work. */
 export const busy = 89;

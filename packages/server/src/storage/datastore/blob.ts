@@ -6,8 +6,8 @@ import { createDecipheriv, randomBytes, webcrypto } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withMemory } from '../../host/reused-memory.ts';
-import { compress, decompress } from '../../host/zstd.ts';
+import { compress, decompress } from '../../host/native/zstd.ts';
+import { withMemory } from '../../util/buffer-pool.ts';
 import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 

@@ -1,15 +1,15 @@
 /**
  * The chunks of a datastore: each content is there once, under its SHA-256. `.chunks/bb9f/bb9f8d…`; those that a collection
- * (collect.ts) has set aside are in `.trash/<collection>/` and are found there, too.
+ * (garbage-collection.ts) has set aside are in `.trash/<collection>/` and are found there, too.
  */
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, open, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
 import { errorCode } from '../../host/files.ts';
-import { withMemory } from '../../host/reused-memory.ts';
-import { beginWriteBack } from '../../host/write-back.ts';
+import { beginWriteBack } from '../../host/native/write-back.ts';
+import { run } from '../../host/process/exec.ts';
+import { withMemory } from '../../util/buffer-pool.ts';
 import { blobParts, decodeBlob, isSealed } from './blob.ts';
 import { DamageError, missingChunk, unlessMissing } from './damage.ts';
 import type { DataKey } from './data-key.ts';

@@ -1,6 +1,7 @@
 /** Copies a backup from one datastore to another. Only chunks that are not there are read and sent. */
-import { inLanes } from '../../host/in-lanes.ts';
-import { withMemory } from '../../host/reused-memory.ts';
+
+import { withMemory } from '../../util/buffer-pool.ts';
+import { inLanes } from '../../util/map-concurrent.ts';
 import { addChunk, type NewBackup, type NewIndex, type StoredBackup } from './datastore.ts';
 import { DynamicIndex, FixedIndex } from './index-file.ts';
 import { type ManifestEntry, masterBlob } from './manifest.ts';

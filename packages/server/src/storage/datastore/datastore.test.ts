@@ -4,13 +4,13 @@ import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/prom
 import { basename, join } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { run } from '../../host/exec.ts';
+import { run } from '../../host/process/exec.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { ChunkStore } from './chunk-store.ts';
-import { collect } from './collect.ts';
 import { DataKey, formatKeyFile, parseKeyFile, parseMasterKey } from './data-key.ts';
 import { addChunk } from './datastore.ts';
 import { FolderDatastore, type NewFolderBackup } from './folder-datastore.ts';
+import { collect } from './garbage-collection.ts';
 import { chunkSize, DynamicIndex, digestsIn, FixedIndex, sha256 } from './index-file.ts';
 import { newManifest } from './manifest.ts';
 import { changeManifest, listSnapshots, readManifest, removeSnapshot } from './snapshots.ts';

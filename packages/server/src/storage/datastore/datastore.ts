@@ -3,7 +3,7 @@
  * formats of Proxmox Backup Server: chunks named after their content, an index for each disk or stream, small files as
  * blobs, and a manifest that names the others.
  */
-import { sha256OnThread } from '../../host/sha256.ts';
+import { sha256OnThread } from '../../host/native/sha256.ts';
 import type { DataKey } from './data-key.ts';
 import { type DynamicIndex, type FixedIndex, zerosDigest } from './index-file.ts';
 import type { ManifestEntry, SnapshotType } from './manifest.ts';
@@ -93,7 +93,7 @@ export interface StoredBackup {
   index(filename: string): Promise<Buffer>;
   /**
    * Content of a chunk. Rejects when it is missing or damaged, and with 'unsupported' when its key is. `memory`: for the content, where
-   * there is enough of it (reused-memory.ts).
+   * there is enough of it (util/buffer-pool.ts).
    */
   chunk(digest: string, memory?: Buffer): Promise<Buffer>;
   /** Digests of zeros that a chunk of so many bytes may have. */

@@ -5,10 +5,10 @@ import { dirname, join } from 'node:path';
 import { errorCode, writeFileAtomic } from '../../host/files.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
-import { collect } from './collect.ts';
 import { unlessMissing } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import type { Collected, Datastore, NewBackup, NewBackupWish, NewIndex, StoredBackup } from './datastore.ts';
+import { collect } from './garbage-collection.ts';
 import { type DynamicIndex, type FixedIndex, sha256, uuidOf, zerosDigest } from './index-file.ts';
 import { addMasterBlob, demandIndex, entryOf, keyFor, type ManifestEntry, newManifest } from './manifest.ts';
 import {

@@ -2,13 +2,13 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { BucketDatastore } from '../s3/bucket-datastore.ts';
 import { copyBackup } from './copy.ts';
 import { DataKey } from './data-key.ts';
 import { addChunk } from './datastore.ts';
 import { FolderDatastore } from './folder-datastore.ts';
 import { DynamicIndex } from './index-file.ts';
 import { NodeFolder, type ServedFolder, serveFolder } from './node-folder.ts';
+import { BucketDatastore } from './s3/bucket-datastore.ts';
 
 let root: string;
 let served: ServedFolder;

@@ -8,10 +8,10 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
-import type { ObjectStore, StoredObject } from '../s3/client.ts';
 import { listenForNode, openStream, type StreamAddress } from '../streams/node-stream.ts';
 import { ChunkStore } from './chunk-store.ts';
 import { unlessMissing } from './damage.ts';
+import type { ObjectStore, StoredObject } from './s3/client.ts';
 import { partsOfName, snapshotFolders } from './snapshots.ts';
 
 const connections = 4;

@@ -1,6 +1,6 @@
 /** A disk in a datastore, read at any place. */
-import type { Extent } from '../../host/nbd-client.ts';
-import type { ServedDisk } from '../../host/nbd-server.ts';
+import type { Extent } from '../nbd/client.ts';
+import type { ServedDisk } from '../nbd/server.ts';
 import type { StoredBackup } from './datastore.ts';
 import { chunkSize, type FixedIndex } from './index-file.ts';
 

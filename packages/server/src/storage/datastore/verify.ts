@@ -1,8 +1,8 @@
 /** Reads all of a deduplicated backup. Corrupt chunks are quarantined, so that the next backup stores them again. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { inLanes } from '../../host/in-lanes.ts';
-import { withMemory } from '../../host/reused-memory.ts';
+import { withMemory } from '../../util/buffer-pool.ts';
+import { inLanes } from '../../util/map-concurrent.ts';
 import { unlessDamaged } from './damage.ts';
 import type { StoredBackup } from './datastore.ts';
 import { digestsIn } from './index-file.ts';

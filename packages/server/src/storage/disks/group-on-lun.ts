@@ -3,9 +3,9 @@ import { realpath } from 'node:fs/promises';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../cluster/rehearsal.ts';
-import { lvmReport } from '../../host/lvm.ts';
+import { rehearsed } from '../../config-store/dry-run.ts';
 import type { StorageManager } from '../manager.ts';
+import { lvmReport } from '../tools/lvm.ts';
 import { createVolumeGroup } from './prepare.ts';
 
 /** Makes the group when the disk is empty. Rejects when something else is on it. */

@@ -4,14 +4,14 @@ import { mkdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
 import { syncFolder, writeFileAtomic } from '../../host/files.ts';
-import { lvm, lvmReport } from '../../host/lvm.ts';
 import { readMounts } from '../../host/mount-table.ts';
-import { runTool } from '../../host/tools.ts';
-import { zfs } from '../../host/zfs.ts';
+import { run } from '../../host/process/exec.ts';
+import { runTool } from '../../host/process/tools.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { textArg, type UndoTable } from '../../tasks/undo.ts';
+import { lvm, lvmReport } from '../tools/lvm.ts';
+import { zfs } from '../tools/zfs.ts';
 import { type MountUnit, mountUnitName, mountUnitText, readMountUnits, unitFolder } from './mount-unit.ts';
 import { lastingPath, nameOf, readDisks, requireEmpty, requireIdle } from './read.ts';
 

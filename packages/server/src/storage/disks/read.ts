@@ -3,9 +3,9 @@ import { readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/exec.ts';
-import { lvmReport } from '../../host/lvm.ts';
-import { zfsRows } from '../../host/zfs.ts';
+import { run } from '../../host/process/exec.ts';
+import { lvmReport } from '../tools/lvm.ts';
+import { zfsRows } from '../tools/zfs.ts';
 import { type BlockDevice, type Disk, type DiskOwners, deviceColumns, disksOf, isBusy } from './disk.ts';
 
 export async function readDisks(): Promise<Disk[]> {

@@ -1,5 +1,5 @@
 /** SMART values of disks, from `smartctl --json`. */
-import { runTool } from '../../host/tools.ts';
+import { runTool } from '../../host/process/tools.ts';
 
 interface AtaAttribute {
   readonly id: number;

@@ -2,10 +2,12 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { BackupServerApi } from '../backup-server/api.ts';
-import { ServerDatastore } from '../backup-server/server-datastore.ts';
 import { keyOf } from '../datastore/data-key.ts';
 import type { Datastore } from '../datastore/datastore.ts';
+import { BackupServerApi } from '../datastore/pbs/api.ts';
+import { ServerDatastore } from '../datastore/pbs/server-datastore.ts';
+import { BucketDatastore } from '../datastore/s3/bucket-datastore.ts';
+import { S3Client } from '../datastore/s3/client.ts';
 import type { SnapshotInfo } from '../datastore/snapshots.ts';
 import type {
   ContentType,
@@ -17,11 +19,9 @@ import type {
   VolumeAttributes,
   VolumeInfo,
 } from '../driver.ts';
-import { BucketDatastore } from '../s3/bucket-datastore.ts';
-import { S3Client } from '../s3/client.ts';
 import { withVolumeRules } from '../volumes.ts';
-import { volumeOf } from './dir-datastore.ts';
-import { KeptStatus } from './kept-status.ts';
+import { volumeOf } from './dir/dir-datastore.ts';
+import { KeptStatus } from './status-cache.ts';
 
 const prefix = 'backup/';
 

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import type { DriverHost, StorageDriver } from '../driver.ts';
-import { createLvmDriver } from './lvm.ts';
-import { createLvmThinDriver } from './lvm-thin.ts';
+import { createLvmDriver } from './lvm/lvm.ts';
+import { createLvmThinDriver } from './lvm/lvm-thin.ts';
 import { createZfsDriver } from './zfspool.ts';
 
 const GiB = 1024 ** 3;

@@ -3,7 +3,7 @@ import { chown, realpath, stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { findUser, guestUser } from '../../host/users.ts';
+import { findUser, guestUser } from '../../host/process/users.ts';
 
 /** udev makes the links of a new device a moment after the device. */
 const patience = 10_000;

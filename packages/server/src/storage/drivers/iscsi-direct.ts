@@ -4,11 +4,11 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError } from '../../host/exec.ts';
 import { readTextIfPresent } from '../../host/files.ts';
-import { runTool } from '../../host/tools.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { runTool } from '../../host/process/tools.ts';
 import type { QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
-import { imageSizeOf } from '../qemu-img.ts';
+import { imageSizeOf } from '../images/qemu-img.ts';
 import { withPort } from './iscsi.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 

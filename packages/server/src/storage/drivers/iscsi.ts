@@ -4,8 +4,8 @@
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { ExecError, run } from '../../host/exec.ts';
-import { runTool } from '../../host/tools.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { runTool } from '../../host/process/tools.ts';
 import type { QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
 import { openToGuests } from './device.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';

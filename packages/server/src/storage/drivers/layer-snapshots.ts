@@ -10,8 +10,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ImageSource, LayeredSnapshots, LiveLayers, QemuBlockSource } from '../driver.ts';
-import { commitImage, rebaseImage } from '../qemu-img.ts';
-import { type DirSnapshots, noSnapshot, type SnapshotImage, snapshotExists } from './dir-snapshots.ts';
+import { commitImage, rebaseImage } from '../images/qemu-img.ts';
+import { type DirSnapshots, noSnapshot, type SnapshotImage, snapshotExists } from './dir/dir-snapshots.ts';
 
 /** One image of a disk: its current state, or a snapshot of it. */
 export interface Layer {

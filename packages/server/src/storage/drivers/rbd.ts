@@ -6,20 +6,20 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError } from '../../host/exec.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { runTool } from '../../host/tools.ts';
-import { findUser, guestUser } from '../../host/users.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { runTool } from '../../host/process/tools.ts';
+import { findUser, guestUser } from '../../host/process/users.ts';
 import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
 import { isOn } from '../storage-config.ts';
-import { isThere, openToGuests } from './device.ts';
 import {
   createFlatDriver,
   type FlatBackend,
   type FlatSnapshots,
   type FlatVolume,
   unlessTaken,
-} from './flat.ts';
+} from './block-base.ts';
+import { isThere, openToGuests } from './device.ts';
 
 export const createRbdDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new CephPool(config, host));

@@ -5,12 +5,11 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { ExecError } from '../../host/exec.ts';
-import { runTool } from '../../host/tools.ts';
-import { zfs, zfsRows } from '../../host/zfs.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { runTool } from '../../host/process/tools.ts';
 import type { QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
 import { isOn } from '../storage-config.ts';
-import { openToGuests } from './device.ts';
+import { zfs, zfsRows } from '../tools/zfs.ts';
 import {
   createFlatDriver,
   type FlatBackend,
@@ -18,7 +17,8 @@ import {
   type FlatStreams,
   type FlatVolume,
   unlessTaken,
-} from './flat.ts';
+} from './block-base.ts';
+import { openToGuests } from './device.ts';
 
 export const createZfsDriver = (config: StorageConfig): StorageDriver =>
   createFlatDriver(config, new ZfsPool(config));

@@ -4,7 +4,7 @@ import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImportableFormat, importableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { demandSelfContained, imageFormatAt } from '../untrusted-image.ts';
+import { demandSelfContained, imageFormatAt } from '../images/untrusted-image.ts';
 import { compareWithManifest, manifestOf, parseManifest } from './manifest.ts';
 import { notOva, readTarIndex, type TarMember } from './tar-index.ts';
 

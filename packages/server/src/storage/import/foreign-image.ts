@@ -10,11 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
-import { ExecError, type RunResult, run } from '../../host/exec.ts';
-import { type Sandbox, sandboxed } from '../../host/sandbox.ts';
+import { ExecError, type RunResult, run } from '../../host/process/exec.ts';
+import { type Sandbox, sandboxed } from '../../host/process/sandbox.ts';
 import type { ImageSource } from '../driver.ts';
-import { readDetails } from '../qemu-img.ts';
-import { type ByteRange, demandSelfContained } from '../untrusted-image.ts';
+import { readDetails } from '../images/qemu-img.ts';
+import { type ByteRange, demandSelfContained } from '../images/untrusted-image.ts';
 import { askParser } from './parser-process.ts';
 
 export interface ForeignImage {

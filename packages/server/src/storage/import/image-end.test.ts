@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run } from '../../host/exec.ts';
-import { imageFormatAt, withImageBytes } from '../untrusted-image.ts';
+import { run } from '../../host/process/exec.ts';
+import { imageFormatAt, withImageBytes } from '../images/untrusted-image.ts';
 import { missingEnd } from './image-end.ts';
 
 const MiB = 1024 ** 2;

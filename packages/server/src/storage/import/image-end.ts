@@ -6,7 +6,7 @@
  * Image Format Specification and MS-VHDX of Microsoft, UEFI specification 5.3 (GPT).
  */
 import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
-import type { ImageBytes } from '../untrusted-image.ts';
+import type { ImageBytes } from '../images/untrusted-image.ts';
 
 /** Bytes that the image needs, when the file has fewer; undefined for an image that is whole, or has no such tables. */
 export async function missingEnd(image: ImageBytes, format: ImportableFormat): Promise<number | undefined> {

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImportableFormat, importableFormats, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, textOfWire, type WireText } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../host/exec.ts';
-import { sandboxed } from '../../host/sandbox.ts';
-import type { ByteRange } from '../untrusted-image.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { sandboxed } from '../../host/process/sandbox.ts';
+import type { ByteRange } from '../images/untrusted-image.ts';
 import type { CheckedMember } from './archive.ts';
 
 /** What can be asked: is an archive whole, where does a disk image have to end, what machine does an OVA or OVF describe. */

@@ -1,7 +1,7 @@
 /** How a volume travels as a stream of bytes. Formats and their names are those of `pvesm export` in Proxmox VE. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ByteReader } from '../../host/byte-reader.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 
 /**
  * `…+size`: the size of the volume in 8 bytes, then the content. `raw`: the disk, or the file, as it is; `qcow2`: the image file with

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { ByteReader } from '../../host/byte-reader.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import { readSizeHeader, sizeHeader } from './format.ts';
 import { pieces, receiveDisk, sendDisk } from './image-stream.ts';
 

@@ -1,6 +1,6 @@
 /** The content of a disk as a stream, read from and written to an NBD server: a few requests are under way at the same time. */
-import type { ByteReader } from '../../host/byte-reader.ts';
-import { longestRange, type NbdClient } from '../../host/nbd-client.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
+import { longestRange, type NbdClient } from '../nbd/client.ts';
 import { type ByteSink, endedEarly } from './format.ts';
 
 const partSize = 1024 ** 2;

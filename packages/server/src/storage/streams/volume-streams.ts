@@ -9,19 +9,19 @@ import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type FileContent, fileContents, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ByteReader } from '../../host/byte-reader.ts';
-import { run } from '../../host/exec.ts';
-import { heldInput } from '../../host/hold.ts';
 import type { DataPaths } from '../../host/paths.ts';
+import { run } from '../../host/process/exec.ts';
+import { heldInput } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import type { ReceiveRequest, VolumeFormat } from '../driver.ts';
-import { readImageHeader } from '../image-header.ts';
-import { type ServeOptions, withImage } from '../image-server.ts';
-import { isOpened } from '../luks.ts';
+import { readImageHeader } from '../images/image-header.ts';
+import { type ServeOptions, withImage } from '../images/image-server.ts';
+import { isOpened } from '../images/luks.ts';
+import { imageDetails } from '../images/qemu-img.ts';
 import type { StorageManager, Volume } from '../manager.ts';
-import { imageDetails } from '../qemu-img.ts';
-import { stagingPath } from '../staging.ts';
-import { stagedFileUndo } from '../storage-undo.ts';
+import { stagingPath } from '../uploads/staging.ts';
+import { stagedFileUndo } from '../uploads/undos.ts';
 import {
   type ByteSink,
   endedEarly,

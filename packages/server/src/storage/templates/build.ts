@@ -8,15 +8,15 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withEgressProxy } from '../../host/egress-proxy.ts';
-import { ExecError, run } from '../../host/exec.ts';
 import { readTextIfPresent } from '../../host/files.ts';
-import { demandReach, type Reach } from '../../host/network-reach.ts';
+import { demandReach, type Reach } from '../../host/net/egress-policy.ts';
+import { withEgressProxy } from '../../host/net/egress-proxy.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../image-names.ts';
-import { demandUntaken, type IncomingServices, newStagingPath } from '../incoming.ts';
-import { stagingPath } from '../staging.ts';
-import { stagedFileUndo } from '../storage-undo.ts';
+import { readableSize } from '../images/image-names.ts';
+import { demandUntaken, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
+import { stagingPath } from '../uploads/staging.ts';
+import { stagedFileUndo } from '../uploads/undos.ts';
 import {
   type BuildHost,
   type BuildParams,

@@ -2,10 +2,10 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Reach } from '../../host/network-reach.ts';
+import type { Reach } from '../../host/net/egress-policy.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { demandChecksum, type ExpectedChecksum } from '../checksum.ts';
-import { fetchUrl, type IncomingServices, volumeIfPresent } from '../incoming.ts';
+import { demandChecksum, type ExpectedChecksum } from '../uploads/checksum.ts';
+import { fetchUrl, type IncomingServices, volumeIfPresent } from '../uploads/incoming.ts';
 import { buildTemplate, checkBuild } from './build.ts';
 import { type CatalogueServices, offeredTemplate } from './catalogue.ts';
 import type { TemplateSource } from './defaults.ts';

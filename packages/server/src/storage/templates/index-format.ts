@@ -5,7 +5,7 @@
 
 import { tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
 import type { TextsByProperty } from '@ryokan/api/text.ts';
-import type { ExpectedChecksum } from '../checksum.ts';
+import type { ExpectedChecksum } from '../uploads/checksum.ts';
 
 export interface OfferedTemplate {
   /** File name. */

@@ -5,14 +5,14 @@ import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { proxySocket, withEgressProxy } from '../../host/egress-proxy.ts';
-import { ExecError, type RunOptions, run } from '../../host/exec.ts';
-import { demandReach, type Reach } from '../../host/network-reach.ts';
+import { demandReach, type Reach } from '../../host/net/egress-policy.ts';
+import { proxySocket, withEgressProxy } from '../../host/net/egress-proxy.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { type Sandbox, sandboxed } from '../../host/sandbox.ts';
+import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
+import { type Sandbox, sandboxed } from '../../host/process/sandbox.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { demandUntaken, type IncomingServices, newStagingPath } from '../incoming.ts';
-import { stagedFileUndo } from '../storage-undo.ts';
+import { demandUntaken, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
+import { stagedFileUndo } from '../uploads/undos.ts';
 
 const skopeo = '/usr/bin/skopeo';
 

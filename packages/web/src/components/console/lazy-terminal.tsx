@@ -1,5 +1,5 @@
 import { lazy, Suspense } from 'react';
-import { Loading } from '../loading.tsx';
+import { Loading } from '../feedback/loading.tsx';
 import type { TerminalProps } from './terminal.tsx';
 
 const Screen = lazy(() => import('./terminal.tsx').then((all) => ({ default: all.Terminal })));

@@ -11,7 +11,7 @@ import {
 } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { qemuVncproxy, qemuVncwebsocket } from '@ryokan/api/methods/qemu.ts';
+import { qemuVncproxy, qemuVncwebsocket } from '@ryokan/api/methods/qemu/qemu.ts';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { api } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';

@@ -1,5 +1,5 @@
-import { volumeList } from '@ryokan/api/methods/storage.ts';
-import { templateBuild } from '@ryokan/api/methods/templates.ts';
+import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
+import { templateBuild } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { taskDone } from '../../api/run.ts';

@@ -1,6 +1,6 @@
 import { Button, ExpandableSection, Form } from '@patternfly/react-core';
-import { clusterOptionsGet, clusterOptionsSet } from '@ryokan/api/methods/cluster.ts';
-import { templateCatalogue } from '@ryokan/api/methods/templates.ts';
+import { clusterOptionsGet, clusterOptionsSet } from '@ryokan/api/methods/cluster/cluster.ts';
+import { templateCatalogue } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';

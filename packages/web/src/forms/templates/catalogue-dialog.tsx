@@ -1,10 +1,10 @@
 import { Button } from '@patternfly/react-core';
-import { volumeList } from '@ryokan/api/methods/storage.ts';
+import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import {
   templateCatalogue,
   templateCatalogueUpdate,
   templateDownload,
-} from '@ryokan/api/methods/templates.ts';
+} from '@ryokan/api/methods/storage/templates.ts';
 import { type ReactNode, useState } from 'react';
 import { useTasks } from '../../api/hooks.ts';
 import { invalidate, useCall } from '../../api/query.ts';
@@ -13,9 +13,9 @@ import { api, may } from '../../api/session.ts';
 import { volumeName } from '../../api/volumes.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Dialog } from '../../components/dialog.tsx';
-import { ErrorNotice } from '../../components/error-notice.tsx';
-import { Loading } from '../../components/loading.tsx';
-import { TaskState } from '../../components/task-state.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
+import { TaskState } from '../../components/feedback/task-state.tsx';
 import { useT } from '../../i18n/index.ts';
 import { SelectField } from '../fields.tsx';
 import { CatalogueAddress } from './catalogue-address.tsx';

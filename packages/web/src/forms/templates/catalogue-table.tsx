@@ -1,10 +1,10 @@
 import { Button, FormSelect, FormSelectOption } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { templateCatalogue } from '@ryokan/api/methods/templates.ts';
+import type { templateCatalogue } from '@ryokan/api/methods/storage/templates.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { type ReactNode, useMemo, useState } from 'react';
-import { DataTable } from '../../components/data-table.tsx';
 import { Facts } from '../../components/facts.tsx';
+import { DataTable } from '../../components/tables/data-table.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
 

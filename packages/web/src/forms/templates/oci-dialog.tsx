@@ -1,11 +1,11 @@
 import { Button } from '@patternfly/react-core';
-import { volumeList } from '@ryokan/api/methods/storage.ts';
-import { ociPull, ociTags } from '@ryokan/api/methods/templates.ts';
+import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
+import { ociPull, ociTags } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { taskDone } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
-import { ErrorNotice } from '../../components/error-notice.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { useT } from '../../i18n/index.ts';
 import { SelectField, TextField } from '../fields.tsx';
 import { FormDialog } from '../form-dialog.tsx';

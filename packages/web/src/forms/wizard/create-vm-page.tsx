@@ -1,16 +1,16 @@
 import { Link } from 'react-router';
 import { useT } from '../../i18n/index.ts';
 import { useFirstBridge } from './bridge-default.ts';
-import type { StepKey } from './draft.ts';
-import { ConfirmStep, VmFacts } from './step-confirm.tsx';
-import { CpuStep, MemoryStep } from './step-cpu-memory.tsx';
-import { DisksStep } from './step-disks.tsx';
-import { GeneralStep } from './step-general.tsx';
-import { NetworkStep } from './step-network.tsx';
-import { OsStep, useNewestIso } from './step-os.tsx';
-import { SystemStep } from './step-system.tsx';
 import { useFirstStorage } from './storage-field.tsx';
-import { useWizard, vmModel } from './vm-model.ts';
+import type { StepKey } from './vm/draft.ts';
+import { ConfirmStep, VmFacts } from './vm/step-confirm.tsx';
+import { CpuStep, MemoryStep } from './vm/step-cpu-memory.tsx';
+import { DisksStep } from './vm/step-disks.tsx';
+import { GeneralStep } from './vm/step-general.tsx';
+import { NetworkStep } from './vm/step-network.tsx';
+import { OsStep, useNewestIso } from './vm/step-os.tsx';
+import { SystemStep } from './vm/step-system.tsx';
+import { useWizard, vmModel } from './vm/vm-model.ts';
 import { type StepOfWizard, WizardPage } from './wizard-page.tsx';
 
 const steps: readonly StepOfWizard<StepKey>[] = [

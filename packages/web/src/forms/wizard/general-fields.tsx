@@ -1,4 +1,4 @@
-import { poolList } from '@ryokan/api/methods/pools.ts';
+import { poolList } from '@ryokan/api/methods/access/pools.ts';
 import type { ReactNode } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';

@@ -1,5 +1,5 @@
 import { Button, Form } from '@patternfly/react-core';
-import { clusterNextid } from '@ryokan/api/methods/cluster.ts';
+import { clusterNextid } from '@ryokan/api/methods/cluster/cluster.ts';
 import { type ReactNode, useCallback, useEffect, useMemo, useRef, useState } from 'react';
 import { useSearchParams } from 'react-router';
 import { useNodeNames, useResources } from '../../api/hooks.ts';

@@ -1,12 +1,12 @@
 /** Dialogs that add and remove second factors. Each asks for the password: a stolen session must not be enough. */
 import { Button, ClipboardCopy } from '@patternfly/react-core';
-import { tfaAdd, tfaDelete, tfaUser } from '@ryokan/api/methods/access-tfa.ts';
+import { tfaAdd, tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
 import { startRegistration } from '@simplewebauthn/browser';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
-import { Alert } from '../../components/alert.tsx';
 import { Dialog } from '../../components/dialog.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
 import { QrCode } from '../../components/qr-code.tsx';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../forms/form-dialog.tsx';

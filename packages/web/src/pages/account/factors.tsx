@@ -1,13 +1,13 @@
 /** The second factors of the person who is logged in. */
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { tfaUser } from '@ryokan/api/methods/access-tfa.ts';
+import { tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
 import { useState } from 'react';
 import { useCall } from '../../api/query.ts';
 import { useSession } from '../../api/session.ts';
-import { DataTable } from '../../components/data-table.tsx';
-import { Empty } from '../../components/empty.tsx';
-import { Loaded } from '../../components/loaded.tsx';
+import { Empty } from '../../components/feedback/empty.tsx';
+import { Loaded } from '../../components/feedback/loaded.tsx';
+import { DataTable } from '../../components/tables/data-table.tsx';
 import { Time } from '../../components/time.tsx';
 import { useT } from '../../i18n/index.ts';
 import { AddKeyDialog, AddRecoveryDialog, AddTotpDialog, RemoveFactorDialog } from './factor-dialogs.tsx';

@@ -1,11 +1,11 @@
 import { Button, Form } from '@patternfly/react-core';
-import { accessPassword } from '@ryokan/api/methods/access.ts';
-import { nodeWarnings } from '@ryokan/api/methods/nodes.ts';
+import { accessPassword } from '@ryokan/api/methods/access/access.ts';
+import { nodeWarnings } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { api, login, useSession } from '../../api/session.ts';
 import { Panel } from '../../components/facts.tsx';
-import { toast } from '../../components/toasts.tsx';
+import { toast } from '../../components/feedback/toasts.tsx';
 import { TextField } from '../../forms/fields.tsx';
 import { FormError } from '../../forms/form-dialog.tsx';
 import { isPassword, noPassword, PasswordFields } from '../../forms/password-fields.tsx';

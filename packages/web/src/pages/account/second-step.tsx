@@ -4,7 +4,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { startAuthentication } from '@simplewebauthn/browser';
 import { type FormEvent, useRef, useState } from 'react';
 import { answerChallenge, type Challenge } from '../../api/session.ts';
-import { Alert } from '../../components/alert.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
 import { Field } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
 import { type Kind, kindKeys } from './kinds.ts';

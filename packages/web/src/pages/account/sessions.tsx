@@ -1,13 +1,13 @@
 /** Sessions: one's own, and those of others for who looks after users. */
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { sessionEnd, sessionList } from '@ryokan/api/methods/access-sessions.ts';
+import { sessionEnd, sessionList } from '@ryokan/api/methods/access/access-sessions.ts';
 import { invalidate, useCall } from '../../api/query.ts';
 import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
-import { DataTable } from '../../components/data-table.tsx';
-import { Empty } from '../../components/empty.tsx';
-import { Loaded } from '../../components/loaded.tsx';
+import { Empty } from '../../components/feedback/empty.tsx';
+import { Loaded } from '../../components/feedback/loaded.tsx';
+import { DataTable } from '../../components/tables/data-table.tsx';
 import { Time } from '../../components/time.tsx';
 import { useT } from '../../i18n/index.ts';
 import { kindText } from './kinds.ts';

@@ -11,18 +11,18 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   search: lazy(() => import('./search.tsx')),
   cluster: lazyPage('cluster', () => import('./cluster/cluster-page.tsx')),
   ha: lazyPage('cluster', () => import('./ha/ha-page.tsx')),
-  storage: lazy(() => import('./storage.tsx')),
+  storage: lazy(() => import('./storage/storage.tsx')),
   backups: lazyPage('guests', () => import('./backup/backups-page.tsx')),
   replication: lazyPage('guests', () => import('./replication/replication.tsx')),
   notifications: lazyPage('guests', () => import('./notifications/notifications.tsx')),
-  users: lazyPage('rights', () => import('./users.tsx')),
+  users: lazyPage('rights', () => import('./access/users.tsx')),
   realms: lazyPage('realms', () => import('./realms/realms.tsx')),
-  permissions: lazyPage('rights', () => import('./permissions.tsx')),
-  pools: lazyPage('rights', () => import('../rights/pools.tsx')),
+  permissions: lazyPage('rights', () => import('./access/permissions.tsx')),
+  pools: lazyPage('rights', () => import('../permissions/pools.tsx')),
   mappings: lazyPage('guests', () => import('./mappings/mappings.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
-  audit: lazyPage('account', () => import('./audit.tsx')),
+  audit: lazyPage('account', () => import('./access/audit.tsx')),
 };
 
 export default function DatacenterPage() {

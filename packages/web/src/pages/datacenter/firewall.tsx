@@ -1,13 +1,13 @@
 import { Button } from '@patternfly/react-core';
-import { clusterFirewall } from '@ryokan/api/methods/firewall.ts';
+import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { useMemo, useState } from 'react';
 import { useCall } from '../../api/query.ts';
 import { api, may } from '../../api/session.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Panel } from '../../components/facts.tsx';
-import { Loaded } from '../../components/loaded.tsx';
-import { Loading } from '../../components/loading.tsx';
-import { RowButton, ValueRow, ValueTable } from '../../components/value-table.tsx';
+import { Loaded } from '../../components/feedback/loaded.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
+import { RowButton, ValueRow, ValueTable } from '../../components/tables/value-table.tsx';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';

@@ -1,5 +1,5 @@
 /** Removing users, tokens and groups: the question before. */
-import { groupList, userList } from '@ryokan/api/methods/access.ts';
+import { groupList, userList } from '@ryokan/api/methods/access/access.ts';
 import { invalidate } from '../../api/query.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { useT } from '../../i18n/index.ts';

@@ -3,9 +3,9 @@ import { useMemo } from 'react';
 import { useSearchParams } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
 import { isGuest } from '../../api/rows.ts';
-import { Empty } from '../../components/empty.tsx';
-import { Loading } from '../../components/loading.tsx';
-import { ResourceTable } from '../../components/resource-table.tsx';
+import { Empty } from '../../components/feedback/empty.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
+import { ResourceTable } from '../../components/tables/resource-table.tsx';
 import { useT } from '../../i18n/index.ts';
 
 /** Every object of the datacenter in one table; the kind stands in the URL. */

@@ -1,5 +1,5 @@
 import { useTasks } from '../../api/hooks.ts';
-import { TaskTable } from '../../components/task-table.tsx';
+import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
 
 export default function DatacenterTasks() {

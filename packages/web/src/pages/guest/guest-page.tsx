@@ -9,7 +9,7 @@ import { type GuestType, kindOf } from '../../api/guest-kinds.ts';
 import { useGuest, useGuestConfig } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { type Guest, pathOf, tagsOf } from '../../api/rows.ts';
-import { Loading } from '../../components/loading.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { Tags } from '../../components/tags.tsx';
@@ -17,10 +17,10 @@ import { useT } from '../../i18n/index.ts';
 import { lazyPage } from '../../i18n/lazy-page.ts';
 import { useVisible } from '../../util/use-visible.ts';
 import NotFound from '../not-found.tsx';
-import { GuestActions } from './guest-actions.tsx';
+import { GuestActions } from './actions/guest-actions.tsx';
+import { hasSpice } from './console/viewer-file.ts';
 import { guestTabs } from './tabs.ts';
 import { Trouble } from './trouble.tsx';
-import { hasSpice } from './viewer-file.ts';
 
 export interface GuestTabProps {
   readonly guest: Guest;
@@ -41,13 +41,13 @@ const commonTabs: Tabs = {
 const tabs: Readonly<Record<GuestType, Tabs>> = {
   qemu: {
     ...commonTabs,
-    summary: lazy(() => import('./machine-summary.tsx')),
-    console: lazy(() => import('./console-tab.tsx')),
-    serial: lazy(() => import('./serial-tab.tsx')),
-    hardware: lazy(() => import('./hardware.tsx')),
-    options: lazy(() => import('./options.tsx')),
-    cloudinit: lazy(() => import('./cloudinit/cloudinit.tsx')),
-    agent: lazy(() => import('./agent/agent.tsx')),
+    summary: lazy(() => import('./vm/vm-summary.tsx')),
+    console: lazy(() => import('./console/console-tab.tsx')),
+    serial: lazy(() => import('./console/serial-tab.tsx')),
+    hardware: lazy(() => import('./vm/hardware.tsx')),
+    options: lazy(() => import('./config/options.tsx')),
+    cloudinit: lazy(() => import('./vm/cloudinit/cloudinit.tsx')),
+    agent: lazy(() => import('./vm/agent/agent.tsx')),
   },
   lxc: {
     ...commonTabs,

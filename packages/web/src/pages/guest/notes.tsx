@@ -6,7 +6,7 @@ import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { Panel } from '../../components/facts.tsx';
 import { useT } from '../../i18n/index.ts';
-import { useMayEdit } from './config-privileges.ts';
+import { useMayEdit } from './config/config-privileges.ts';
 
 /** Notes on a guest: shown as written, changed in place. */
 export function Notes({ guest, text, loaded }: { guest: Guest; text: string; loaded: boolean }) {

@@ -1,4 +1,4 @@
-import ObjectPermissions from '../rights/object-permissions.tsx';
+import ObjectPermissions from '../permissions/object-permissions.tsx';
 import type { GuestTabProps } from './guest-page.tsx';
 
 export default function GuestPermissions({ guest }: GuestTabProps) {

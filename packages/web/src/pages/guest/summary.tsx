@@ -1,27 +1,27 @@
 /** What the summaries of VMs and containers have in common: usage, metrics, details, notes. */
 
 import type { Method } from '@ryokan/api/method.ts';
-import { lxcRrddata, qemuRrddata } from '@ryokan/api/methods/measurements.ts';
+import { lxcRrddata, qemuRrddata } from '@ryokan/api/methods/node/metrics.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { lazy, type ReactNode, Suspense } from 'react';
 import type { GuestRef } from '../../api/guest-kinds.ts';
 import { type Config, useGuestConfig } from '../../api/hooks.ts';
 import type { Guest } from '../../api/rows.ts';
-import { Columns } from '../../components/columns.tsx';
+import { Measure } from '../../components/charts/measure.tsx';
+import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
+import type { PlotsProps } from '../../components/charts/plots.tsx';
+import { PlotsOutline } from '../../components/charts/plots-outline.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { useHaStateText } from '../../components/ha-state.tsx';
-import { Measure } from '../../components/measure.tsx';
-import { Figure, Strip, UsageFigure } from '../../components/meter.tsx';
-import type { PlotsProps } from '../../components/plots.tsx';
-import { PlotsOutline } from '../../components/plots-outline.tsx';
+import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import type { GuestTabProps } from './guest-page.tsx';
 import { Notes } from './notes.tsx';
 import { Trouble } from './trouble.tsx';
 
-const Plots = lazy(() => import('../../components/plots.tsx'));
+const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
 /** What the list or `status/current` measured of a guest; bytes, CPU as a share of all that it has. */
 export interface Measured {

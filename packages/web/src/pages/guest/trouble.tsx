@@ -3,13 +3,13 @@ import { guestAction } from '@ryokan/api/guest-actions.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { lazy, Suspense, useState } from 'react';
 import { may } from '../../api/session.ts';
-import { Alert } from '../../components/alert.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
+import { runAction } from './actions/guest-run.ts';
 import type { GuestTabProps } from './guest-page.tsx';
-import { runAction } from './guest-run.ts';
 
-const RepairDialog = lazy(() => import('./repair-dialog.tsx'));
+const RepairDialog = lazy(() => import('./actions/repair-dialog.tsx'));
 
 /** Titles by QEMU's run state; the text below is the node's, with what happened and what to do. */
 const titles: Readonly<Record<string, PlainKey>> = {

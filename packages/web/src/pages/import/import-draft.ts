@@ -1,7 +1,7 @@
 /** What the import page has been told: choices over what was recognised. Pure, so that it is tested without a browser. */
 
 import { type ImportChoices, type ImportMetadata, planImport } from '@ryokan/api/import-plan.ts';
-import { qemuCreate } from '@ryokan/api/methods/qemu.ts';
+import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
 

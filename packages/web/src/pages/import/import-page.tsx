@@ -1,11 +1,11 @@
 import { Form } from '@patternfly/react-core';
-import { importMetadata } from '@ryokan/api/methods/storage-import.ts';
+import { importMetadata } from '@ryokan/api/methods/storage/storage-import.ts';
 import { useEffect } from 'react';
 import { useSearchParams } from 'react-router';
 import { useNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
-import { ErrorNotice } from '../../components/error-notice.tsx';
-import { Loading } from '../../components/loading.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
 import { useT } from '../../i18n/index.ts';
 import { ImportForm } from './import-form.tsx';
 import { SourceField } from './source-field.tsx';

@@ -1,10 +1,10 @@
 import { AlertGroup } from '@patternfly/react-core';
 import type { ImportMetadata } from '@ryokan/api/import-plan.ts';
-import { Alert } from '../../components/alert.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
 import { type Translate, translateIfKnown, useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
-import { osTypes } from '../guest/option-list.ts';
+import { osTypes } from '../guest/config/option-list.ts';
 
 /** What was read in the file, and what of it cannot be kept. */
 export function Recognised({ metadata }: { metadata: ImportMetadata }) {

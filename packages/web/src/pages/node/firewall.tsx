@@ -1,6 +1,6 @@
 import { useMemo } from 'react';
 import { may } from '../../api/session.ts';
-import { Loading } from '../../components/loading.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
 import { DatacenterOff, useDatacenterSwitch } from '../guest/firewall/datacenter-off.tsx';
 import { PacketLog } from '../guest/firewall/firewall.tsx';
 import { firewallOfNode } from '../guest/firewall/firewall-calls.ts';

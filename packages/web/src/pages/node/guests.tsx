@@ -1,8 +1,8 @@
 import { useMemo } from 'react';
 import { useResources } from '../../api/hooks.ts';
 import { isGuest } from '../../api/rows.ts';
-import { NoGuests } from '../../components/no-guests.tsx';
-import { ResourceTable } from '../../components/resource-table.tsx';
+import { NoGuests } from '../../components/feedback/no-guests.tsx';
+import { ResourceTable } from '../../components/tables/resource-table.tsx';
 import { useT } from '../../i18n/index.ts';
 import type { NodeTabProps } from './node-page.tsx';
 

@@ -1,7 +1,7 @@
 import { type ComponentType, lazy } from 'react';
 import { Navigate, useParams } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
-import { Loading } from '../../components/loading.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -18,7 +18,7 @@ const tabs: Readonly<Record<string, ComponentType<NodeTabProps>>> = {
   guests: lazy(() => import('./guests.tsx')),
   shell: lazy(() => import('./shell.tsx')),
   network: lazyPage('hostNetwork', () => import('./network/network.tsx')),
-  disks: lazyPage('storages', () => import('./disks-page.tsx')),
+  disks: lazyPage('storages', () => import('./disks/disks-page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
 };

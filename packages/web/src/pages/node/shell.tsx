@@ -1,4 +1,4 @@
-import { nodeTermproxy, nodeVncwebsocket } from '@ryokan/api/methods/nodes.ts';
+import { nodeTermproxy, nodeVncwebsocket } from '@ryokan/api/methods/node/nodes.ts';
 import { api } from '../../api/session.ts';
 import { Terminal } from '../../components/console/lazy-terminal.tsx';
 import { consoleUrl } from '../../components/console/websocket-url.ts';

@@ -1,6 +1,6 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { nodeRrddata } from '@ryokan/api/methods/measurements.ts';
-import { nodeStatus, nodeVersion } from '@ryokan/api/methods/nodes.ts';
+import { nodeRrddata } from '@ryokan/api/methods/node/metrics.ts';
+import { nodeStatus, nodeVersion } from '@ryokan/api/methods/node/nodes.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { lazy, Suspense } from 'react';
@@ -8,24 +8,24 @@ import { useResources } from '../../api/hooks.ts';
 import { useCan } from '../../api/privileges.ts';
 import { useCall } from '../../api/query.ts';
 import { isGuest } from '../../api/rows.ts';
-import { Columns } from '../../components/columns.tsx';
-import { ErrorNotice } from '../../components/error-notice.tsx';
+import { Measure } from '../../components/charts/measure.tsx';
+import { Strip, UsageFigure } from '../../components/charts/meter.tsx';
+import type { PlotsProps } from '../../components/charts/plots.tsx';
+import { PlotsOutline } from '../../components/charts/plots-outline.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
+import { WithNodeWarnings } from '../../components/feedback/node-warnings.tsx';
+import { RecentFailures } from '../../components/feedback/recent-failures.tsx';
 import { GuestOverview } from '../../components/guest-overview.tsx';
-import { Loading } from '../../components/loading.tsx';
-import { Measure } from '../../components/measure.tsx';
-import { Strip, UsageFigure } from '../../components/meter.tsx';
-import { WithNodeWarnings } from '../../components/node-warnings.tsx';
-import type { PlotsProps } from '../../components/plots.tsx';
-import { PlotsOutline } from '../../components/plots-outline.tsx';
-import { RecentFailures } from '../../components/recent-failures.tsx';
+import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { useVisible } from '../../util/use-visible.ts';
 import type { NodeTabProps } from './node-page.tsx';
 
-const Plots = lazy(() => import('../../components/plots.tsx'));
+const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
 type Status = ResultOf<typeof nodeStatus>;
 

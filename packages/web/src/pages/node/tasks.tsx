@@ -1,9 +1,9 @@
-import { taskList } from '@ryokan/api/methods/tasks.ts';
+import { taskList } from '@ryokan/api/methods/node/tasks.ts';
 import { useEffect } from 'react';
 import { onTaskEnd } from '../../api/live.ts';
 import { useCall } from '../../api/query.ts';
-import { Loaded } from '../../components/loaded.tsx';
-import { TaskTable } from '../../components/task-table.tsx';
+import { Loaded } from '../../components/feedback/loaded.tsx';
+import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
 
 /** Tasks of a node, or of one guest on it: more than the drawer keeps. */

@@ -1,4 +1,4 @@
-import { volumeCopy } from '@ryokan/api/methods/storage.ts';
+import { volumeCopy } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
 import { follow } from '../../api/run.ts';

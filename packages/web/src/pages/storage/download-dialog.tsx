@@ -1,9 +1,13 @@
 import { Button } from '@patternfly/react-core';
-import { checksumAlgorithms, queryUrlMetadata, storageDownload } from '@ryokan/api/methods/storage.ts';
+import {
+  checksumAlgorithms,
+  queryUrlMetadata,
+  storageDownload,
+} from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { follow } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
-import { ErrorNotice } from '../../components/error-notice.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { fileNameHelp, isFileName } from '../../forms/file-name.ts';
 import { FormDialog } from '../../forms/form-dialog.tsx';

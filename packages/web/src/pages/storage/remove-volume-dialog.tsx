@@ -1,9 +1,9 @@
-import { volumeDelete, volumeList } from '@ryokan/api/methods/storage.ts';
+import { volumeDelete, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { invalidate } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
 import type { Volume } from '../../api/volumes.ts';
-import { Alert } from '../../components/alert.tsx';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 

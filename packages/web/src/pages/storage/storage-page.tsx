@@ -1,10 +1,10 @@
-import { storageList } from '@ryokan/api/methods/storage.ts';
+import { storageList } from '@ryokan/api/methods/storage/storage.ts';
 import { lazy, Suspense } from 'react';
 import { Navigate, useNavigate, useParams } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { may } from '../../api/session.ts';
-import { Loading } from '../../components/loading.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -14,9 +14,9 @@ import { StorageContent } from './content.tsx';
 import { StorageSummary } from './summary.tsx';
 import { contentTypes, storageTabs } from './tabs.ts';
 
-const ObjectPermissions = lazyPage('rights', () => import('../rights/object-permissions.tsx'));
+const ObjectPermissions = lazyPage('rights', () => import('../permissions/object-permissions.tsx'));
 
-const StorageActions = lazy(() => import('../datacenter/storage-actions.tsx'));
+const StorageActions = lazy(() => import('../datacenter/storage/storage-actions.tsx'));
 
 /** Of the datacenter's definition behind the storage. */
 function DefinitionActions({ storage }: { storage: string }) {

@@ -1,23 +1,23 @@
 import { daysUntilFull } from '@ryokan/api/forecast.ts';
-import { storageRrddata } from '@ryokan/api/methods/measurements.ts';
-import { nodeStorageStatus } from '@ryokan/api/methods/storage.ts';
+import { storageRrddata } from '@ryokan/api/methods/node/metrics.ts';
+import { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';
 import { lazy, Suspense } from 'react';
 import { Link } from 'react-router';
 import { useCall } from '../../api/query.ts';
 import type { Resource } from '../../api/rows.ts';
-import { Alert } from '../../components/alert.tsx';
-import { Columns } from '../../components/columns.tsx';
-import { ErrorNotice } from '../../components/error-notice.tsx';
+import { Measure } from '../../components/charts/measure.tsx';
+import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
+import { PlotsOutline } from '../../components/charts/plots-outline.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
-import { Measure } from '../../components/measure.tsx';
-import { Figure, Strip, UsageFigure } from '../../components/meter.tsx';
-import { PlotsOutline } from '../../components/plots-outline.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
+import { Columns } from '../../components/tables/columns.tsx';
 import { type PlainKey, type Translate, useT } from '../../i18n/index.ts';
 import { storageTypeName } from '../../util/storage-type.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { contentTypes } from './tabs.ts';
 
-const Plots = lazy(() => import('../../components/plots.tsx'));
+const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
 const features = {
   snapshots: 'storage.snapshots',

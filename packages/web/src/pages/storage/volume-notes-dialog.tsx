@@ -1,4 +1,4 @@
-import { volumeList, volumeUpdate } from '@ryokan/api/methods/storage.ts';
+import { volumeList, volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { api } from '../../api/session.ts';

@@ -4,7 +4,7 @@ import { type ConnectionOptions, connect as connectTls, type SecureVersion } fro
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
 import { Client } from 'ldapts';
-import { reachOptions } from '../../../host/network-reach.ts';
+import { reachOptions } from '../../../host/net/egress-policy.ts';
 import { certificateAuthorities, readSetting } from '../certificate-files.ts';
 import { explainDirectory } from './explain.ts';
 import { type DirectorySettings, serverUrl } from './settings.ts';

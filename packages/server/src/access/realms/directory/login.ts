@@ -3,8 +3,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { EqualityFilter, InvalidCredentialsError, type SearchOptions, SizeLimitExceededError } from 'ldapts';
-import type { ConfigStore } from '../../../cluster/store.ts';
-import { ConcurrencyLimit } from '../../concurrency-limit.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import type { Verdict } from '../realm.ts';
 import { type RealmConfig, realmSecret } from '../realm-config.ts';
 import { bindService, type DirectoryConnection, directoryError, withDirectory } from './connection.ts';

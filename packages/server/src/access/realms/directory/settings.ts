@@ -2,7 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Reach } from '../../../host/network-reach.ts';
+import type { Reach } from '../../../host/net/egress-policy.ts';
 import { type RealmConfig, realmReach } from '../realm-config.ts';
 
 export interface DirectorySettings {

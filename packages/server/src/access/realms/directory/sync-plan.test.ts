@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../../cluster/memory-store.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { editAccess, readUserConfig, userCfg } from '../../access-documents.ts';
 import { aclEntries } from '../../acl.ts';
 import { applySync } from './sync-plan.ts';

@@ -1,7 +1,7 @@
 /** A sync of a directory: read everything, then change users and groups in one transaction. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../../cluster/store.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import { copyOfAccess, editAccess } from '../../access-documents.ts';
 import { type RealmConfig, realmSecret, realms, requireRealm } from '../realm-config.ts';
 import { type DirectoryContent, readDirectory } from './read.ts';

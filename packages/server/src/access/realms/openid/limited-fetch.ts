@@ -9,7 +9,7 @@ import { request as requestHttps } from 'node:https';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
-import { type Reach, reachOptions } from '../../../host/network-reach.ts';
+import { type Reach, reachOptions } from '../../../host/net/egress-policy.ts';
 
 export interface FetchLimits {
   readonly realm: string;

@@ -1,8 +1,8 @@
 /** Logins under way at OpenID providers: what was asked for, until the browser comes back. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../../cluster/store.ts';
-import { ConcurrencyLimit } from '../../concurrency-limit.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { realmSecret, requireRealm } from '../realm-config.ts';
 import { beginLogin, completeLogin, discover, type LoginProof, type Provider } from './provider.ts';
 import { type OpenIdSettings, openIdSettings } from './settings.ts';

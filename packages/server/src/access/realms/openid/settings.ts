@@ -1,7 +1,7 @@
 /** The settings of an OpenID realm, read and with the defaults of Proxmox VE. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Reach } from '../../../host/network-reach.ts';
+import type { Reach } from '../../../host/net/egress-policy.ts';
 import { type RealmConfig, realmReach } from '../realm-config.ts';
 
 export interface OpenIdSettings {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../../cluster/memory-store.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { readUserConfig, userCfg } from '../../access-documents.ts';
 import { Claims } from './claims.ts';
 import { openIdSettings } from './settings.ts';

@@ -2,7 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../../cluster/store.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import { editAccess } from '../../access-documents.ts';
 import { newUser, type UserConfig } from '../../user-config.ts';
 import { groupIdOf, shownName, userIdOf } from '../../user-name.ts';

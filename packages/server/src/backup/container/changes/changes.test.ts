@@ -15,11 +15,11 @@ import {
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { ByteReader } from '../../../host/byte-reader.ts';
-import { run } from '../../../host/exec.ts';
+import { run } from '../../../host/process/exec.ts';
 import { FolderDatastore } from '../../../storage/datastore/folder-datastore.ts';
 import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { StreamWriter } from '../../../storage/datastore/stream.ts';
+import { ByteReader } from '../../../util/byte-reader.ts';
 import { Catalog } from '../pxar/catalog.ts';
 import { writePxar } from '../pxar/writer.ts';
 import { journalName } from './journal.ts';

@@ -5,7 +5,7 @@
 import type { BigIntStats } from 'node:fs';
 import { type FileHandle, lstat, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '../../../host/exec.ts';
+import { run } from '../../../host/process/exec.ts';
 import { factsOf, type PlacedItem, typeOf } from './journal.ts';
 
 /** A part of the last archive. */

@@ -1,5 +1,5 @@
 /** Reads what GNU tar writes with `--format=posix`, sparse files included. */
-import type { ByteReader } from '../../../host/byte-reader.ts';
+import type { ByteReader } from '../../../util/byte-reader.ts';
 import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 
 const block = 512;

@@ -1,6 +1,6 @@
 /** Turns the tar archive of a container into a pxar archive and its catalog, as it comes. */
 import { createHash } from 'node:crypto';
-import type { ByteReader } from '../../../host/byte-reader.ts';
+import type { ByteReader } from '../../../util/byte-reader.ts';
 import { listedFacts, type PlacedItem } from '../changes/journal.ts';
 import type { UnchangedPart } from '../changes/unchanged.ts';
 import { aclRecords } from './acl.ts';

@@ -4,10 +4,11 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcNetFields, lxcNetKeys, lxcUnusedKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../../cluster/store.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { type ConfigProperties, newConfigFile } from '../../config-file.ts';
-import type { LimitFor } from '../../copy/bandwidth.ts';
+import { type ConfigProperties, newConfigFile } from '../../core/config/config-file.ts';
+import { formatSize } from '../../core/config/disk-size.ts';
+import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
   type ClonePlan,
   type CloneRequest,
@@ -17,21 +18,20 @@ import {
   linkedClones,
   planClone,
   whileCloned,
-} from '../../copy/clone.ts';
-import { nameOfCopy } from '../../copy/name-of-copy.ts';
-import type { NewVolume } from '../../copy/volume-copy.ts';
-import { formatSize } from '../../disk-size.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { readGuest, writeGuest } from '../../guest-store.ts';
+} from '../../core/copy/clone.ts';
+import { nameOfCopy } from '../../core/copy/clone-name.ts';
+import type { NewVolume } from '../../core/copy/volume-copy.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { requireLxcConfig } from '../config.ts';
 import { idRanges } from '../ids.ts';
 import { lxcKind } from '../kind.ts';
+import { isRunning } from '../lifecycle/process.ts';
+import { setUpInside } from '../lifecycle/run-setup.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
-import { isRunning } from '../process.ts';
-import { setUpInside } from '../set-up-inside.ts';
 import { demandContainerSnapshots } from '../snapshot/operations.ts';
-import { withMounted } from '../task-mount.ts';
-import { withMoment } from './moment.ts';
+import { withMounted } from '../volumes/task-mount.ts';
+import { withMoment } from './point-in-time.ts';
 
 export interface ContainerCloneRequest extends CloneRequest {
   readonly hostname?: string | undefined;

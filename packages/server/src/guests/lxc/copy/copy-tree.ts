@@ -12,8 +12,8 @@ import { type Readable, Transform, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { holdProgram } from '../../../host/hold.ts';
-import type { FillOptions } from '../../copy/volume-copy.ts';
+import { holdProgram } from '../../../host/process/pause-when-full.ts';
+import type { FillOptions } from '../../core/copy/volume-copy.ts';
 
 export interface TreeCopy {
   /** A process in whose mount namespace both folders are. */

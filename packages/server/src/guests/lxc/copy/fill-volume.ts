@@ -1,11 +1,16 @@
 /** Copies of containers' volumes: images as they are, file trees where one of the two is a folder. */
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
-import { run } from '../../../host/exec.ts';
-import { type CopyPlan, type FillOptions, fillImageVolume, type NewVolume } from '../../copy/volume-copy.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { fileSystemOf } from '../file-system.ts';
-import { MountNamespace } from '../mount-namespace.ts';
-import { makeTree } from '../volumes.ts';
+import { run } from '../../../host/process/exec.ts';
+import {
+  type CopyPlan,
+  type FillOptions,
+  fillImageVolume,
+  type NewVolume,
+} from '../../core/copy/volume-copy.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { fileSystemOf } from '../volumes/file-system.ts';
+import { MountNamespace } from '../volumes/mount-namespace.ts';
+import { makeTree } from '../volumes/volumes.ts';
 import { copyTree } from './copy-tree.ts';
 
 /** Copies a volume that no container writes to, or the state of its snapshot, into a new one. */

@@ -3,7 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { LimitFor } from '../../copy/bandwidth.ts';
+import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
   type MoveRequest,
   type MoveWork,
@@ -11,11 +11,11 @@ import {
   moveVolume,
   planVolumeMove,
   readForMove,
-} from '../../copy/move.ts';
-import type { CopyPlan } from '../../copy/volume-copy.ts';
-import type { GuestServices } from '../../guest-services.ts';
+} from '../../core/copy/move.ts';
+import type { CopyPlan } from '../../core/copy/volume-copy.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
 import { lxcKind } from '../kind.ts';
-import { isRunning } from '../process.ts';
+import { isRunning } from '../lifecycle/process.ts';
 
 /** Throws what forbids the move. */
 export async function planContainerMove(services: GuestServices, request: MoveRequest): Promise<CopyPlan> {

@@ -1,14 +1,14 @@
 /** What giving a volume to another container needs beside the way that all guests go. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ReassignOperations } from '../../copy/reassign.ts';
-import type { StoredGuest } from '../../guest-store.ts';
+import type { ReassignOperations } from '../../core/copy/reassign.ts';
+import type { StoredGuest } from '../../core/guest-store.ts';
 import { requireLxcConfig } from '../config.ts';
 import { mergeChange } from '../config-change.ts';
+import { applyToRunning } from '../hotplug/apply.ts';
 import { idRanges } from '../ids.ts';
 import { lxcKind } from '../kind.ts';
-import { applyToRunning } from '../live/apply.ts';
-import { formatVolume, parseVolume } from '../volume-value.ts';
+import { formatVolume, parseVolume } from '../volumes/volume-value.ts';
 
 export const containerReassign: ReassignOperations = {
   kind: lxcKind,

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { cryptPassword } from '../../../host/crypt-password.ts';
-import { run } from '../../../host/exec.ts';
+import { run } from '../../../host/process/exec.ts';
 import { shortName } from './names.ts';
 import type { SetUpOptions } from './setup.ts';
 import type { SetupFiles } from './setup-files.ts';

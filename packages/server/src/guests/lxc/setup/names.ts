@@ -4,7 +4,7 @@ import { realpathSync } from 'node:fs';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
-import { type NameService, nodeNameService } from '../../../host/name-service.ts';
+import { type NameService, nodeNameService } from '../../../host/net/resolv-conf.ts';
 import { aroundSection, outsideSection, withSection } from './marked-section.ts';
 import type { ContainerSetup } from './setup.ts';
 import type { Step } from './step.ts';

@@ -4,7 +4,7 @@
  * touched, and `.pve-ignore.<file>` beside a file keeps it as it is.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { IdRange } from '../../../host/user-namespace.ts';
+import type { IdRange } from '../../../host/process/user-namespace.ts';
 import { detectSystem, type OsType } from './detect.ts';
 import { distributionOf } from './distributions.ts';
 import { setUpLogin } from './login.ts';

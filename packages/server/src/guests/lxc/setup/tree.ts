@@ -31,7 +31,7 @@ import {
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
-import { type IdRange, type Owner, rootOwner } from '../../../host/user-namespace.ts';
+import { type IdRange, type Owner, rootOwner } from '../../../host/process/user-namespace.ts';
 
 /** Linux's O_PATH, which Node.js does not name: a file is only pointed at, so that pipes and devices do nothing. */
 const pathOnly = 0o10000000;

@@ -7,12 +7,12 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { readGuest } from '../../guest-store.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
 import { type ContainerCgroup, containerCgroup } from '../cgroup.ts';
 import { stage } from '../host-input.ts';
 import { lxcKind } from '../kind.ts';
-import { monitorProcess } from '../process.ts';
+import { monitorProcess } from '../lifecycle/process.ts';
 import { Holder } from './holder.ts';
 
 /**

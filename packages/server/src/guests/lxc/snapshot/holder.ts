@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withTimeLimit } from '../../../host/time-limit.ts';
+import { withTimeLimit } from '../../../util/timeout.ts';
 import type { Freezer } from '../cgroup.ts';
 
 export interface HoldTarget {

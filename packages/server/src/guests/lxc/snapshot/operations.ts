@@ -1,14 +1,14 @@
 /** What snapshots of a container need beside the way that all guests go. */
-import type { ConfigProperties } from '../../config-file.ts';
-import type { GuestServices } from '../../guest-services.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
 import {
   demandSnapshotFormat,
   driverOf,
   hasSnapshot,
   type SnapshotOperations,
-} from '../../snapshots/operations.ts';
+} from '../../core/snapshots/operations.ts';
 import { lxcKind } from '../kind.ts';
-import { stopContainer } from '../power.ts';
+import { stopContainer } from '../lifecycle/power.ts';
 
 /** Throws 'unsupported', and says which volume is why, when the storages take no snapshots of them. */
 export async function demandContainerSnapshots(

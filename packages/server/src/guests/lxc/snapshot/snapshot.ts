@@ -1,9 +1,9 @@
 /** Snapshots of containers: all volumes at one moment. */
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestDisk } from '../../guest-kind.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { driverOf } from '../../snapshots/operations.ts';
-import { type SnapshotRequest, takeSnapshot } from '../../snapshots/snapshot.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { driverOf } from '../../core/snapshots/operations.ts';
+import { type SnapshotRequest, takeSnapshot } from '../../core/snapshots/snapshot.ts';
 import { whileHeld } from './hold.ts';
 import { containerSnapshots } from './operations.ts';
 

@@ -7,8 +7,8 @@
 import { access } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type RunOptions, type RunResult, run } from '../../../host/exec.ts';
-import { type IdRange, withUserNamespace } from '../../../host/user-namespace.ts';
+import { type RunOptions, type RunResult, run } from '../../../host/process/exec.ts';
+import { type IdRange, withUserNamespace } from '../../../host/process/user-namespace.ts';
 
 export interface RootSandbox {
   /** The container's tree; it is `/rootfs` inside, and the working folder. */

@@ -2,7 +2,7 @@
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { Logger } from '../../../host/log.ts';
 import type { GuestSummary } from '../../guest-index.ts';
-import type { QemuMonitor, RunningGuest } from '../monitor.ts';
+import type { QemuMonitor, RunningGuest } from '../monitor/monitor.ts';
 import { type BalloonFigures, readBalloon } from './figures.ts';
 import { type BalloonGuest, balloonTargets, type HostMemory } from './targets.ts';
 

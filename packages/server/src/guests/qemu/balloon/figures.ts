@@ -1,5 +1,5 @@
 /** What a guest's balloon driver says of its memory (QEMU's docs, "Virtio balloon memory statistics"). */
-import { type QmpClient, QmpError } from '../qmp-client.ts';
+import { type QmpClient, QmpError } from '../qmp/client.ts';
 
 /** All sizes in bytes. */
 export interface BalloonFigures {

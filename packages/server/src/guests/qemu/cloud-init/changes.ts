@@ -4,7 +4,7 @@
  */
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { qemuIpconfigKeys, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
-import type { ConfigProperties, GuestConfigFile } from '../../config-file.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
 import { shownValue } from '../config-change.ts';
 import { cloudInitKey } from './drive.ts';
 

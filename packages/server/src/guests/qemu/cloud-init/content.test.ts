@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { describe, expect, it, test } from 'vitest';
-import { parseResolvConf } from '../../../host/name-service.ts';
+import { parseResolvConf } from '../../../host/net/resolv-conf.ts';
 import { cloudInitContent, dumpCloudInit } from './content.ts';
 import { cloudInitSettings } from './settings.ts';
 import { fileContent } from './snippets.ts';

@@ -5,10 +5,10 @@ import { qemuDriveKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageDriver } from '../../../storage/driver.ts';
-import { stagedFileUndo } from '../../../storage/storage-undo.ts';
-import type { ConfigProperties } from '../../config-file.ts';
-import { formatSize } from '../../disk-size.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
+import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import { formatSize } from '../../core/config/disk-size.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { type DriveValue, isCloudInit, salvageDrive } from '../drive-value.ts';
 import { volumeName } from '../volume-name.ts';
 

@@ -6,11 +6,11 @@ import { dirname, join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../../host/exec.ts';
-import { imageOptions } from '../../../storage/qemu-img.ts';
-import { stagingPrefix } from '../../../storage/staging.ts';
-import { stagedFileUndo } from '../../../storage/storage-undo.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
+import { run } from '../../../host/process/exec.ts';
+import { imageOptions } from '../../../storage/images/qemu-img.ts';
+import { stagingPrefix } from '../../../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import type { CloudInitContent } from './content.ts';
 
 /** How long each of the two programs may take (ms): the image is small, the storage may be slow. */

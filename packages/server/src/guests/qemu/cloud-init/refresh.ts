@@ -2,9 +2,9 @@
 
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { nodeNameService } from '../../../host/name-service.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
-import { readGuest, writeGuest } from '../../guest-store.ts';
+import { nodeNameService } from '../../../host/net/resolv-conf.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { requireQemuConfig } from '../config.ts';
 import { parseDrive } from '../drive-value.ts';
 import { withoutRecord } from './changes.ts';

@@ -2,15 +2,15 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
-import { readGuest, type StoredGuest, writeGuest } from '../../guest-store.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest, type StoredGuest, writeGuest } from '../../core/guest-store.ts';
+import { configuredDrives } from '../command-line/drive-options.ts';
 import { requireQemuConfig } from '../config.ts';
-import { configuredDrives } from '../drive-options.ts';
 import { parseDrive } from '../drive-value.ts';
 import { exchangeDisc, openDisc } from '../hotplug/cdrom.ts';
-import { withQmp } from '../power.ts';
-import { isRunning } from '../process.ts';
-import { resolveVolume } from '../start-host.ts';
+import { withQmp } from '../lifecycle/power.ts';
+import { isRunning } from '../lifecycle/process.ts';
+import { resolveVolume } from '../lifecycle/start-host.ts';
 import { withoutRecord } from './changes.ts';
 import { cloudInitKey } from './drive.ts';
 import { type Account, writeCloudInit } from './refresh.ts';

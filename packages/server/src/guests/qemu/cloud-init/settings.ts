@@ -6,8 +6,8 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { ipconfigFields, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
-import type { NameService } from '../../../host/name-service.ts';
-import { cannot } from '../guest-context.ts';
+import type { NameService } from '../../../host/net/resolv-conf.ts';
+import { cannot } from '../command-line/context.ts';
 
 export const cloudInitTypes = ['nocloud', 'configdrive2', 'opennebula'] as const;
 export type CloudInitType = (typeof cloudInitTypes)[number];

@@ -7,8 +7,8 @@ import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { cloudInitFileFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { cannot } from '../guest-context.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { cannot } from '../command-line/context.ts';
 import type { CustomFiles, FileContent } from './content.ts';
 
 /** Most bytes of one snippet: all of them have to fit into the image. */

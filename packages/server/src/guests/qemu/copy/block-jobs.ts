@@ -5,9 +5,9 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { holdWhile, type MustWait } from '../../../host/hold.ts';
-import { type NodeNames, removeNodes, rootNode } from '../block-graph.ts';
-import { type JsonObject, nextEvent, type QmpClient } from '../qmp-client.ts';
+import { holdWhile, type MustWait } from '../../../host/process/pause-when-full.ts';
+import { type NodeNames, removeNodes, rootNode } from '../qmp/block-graph.ts';
+import { type JsonObject, nextEvent, type QmpClient } from '../qmp/client.ts';
 
 /** A copy under way: its job and the nodes of its target, the upper one first. */
 export interface Mirror {

@@ -1,7 +1,7 @@
 /** What the configuration of a clone takes over from its original, and what is new: identity, addresses, name. Pure. */
 import { qemuNetKeys, qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
-import type { ConfigProperties } from '../../config-file.ts';
-import { nameOfCopy } from '../../copy/name-of-copy.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import { nameOfCopy } from '../../core/copy/clone-name.ts';
 import { disksOf } from './guest-disks.ts';
 
 /** What belongs to the original or to the moment of a snapshot. */

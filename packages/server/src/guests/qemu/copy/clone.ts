@@ -4,8 +4,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { newConfigFile } from '../../config-file.ts';
-import type { LimitFor } from '../../copy/bandwidth.ts';
+import { newConfigFile } from '../../core/config/config-file.ts';
+import { formatSize } from '../../core/config/disk-size.ts';
+import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
   type ClonePlan,
   type CloneRequest,
@@ -15,16 +16,15 @@ import {
   linkedClones,
   planClone,
   whileCloned,
-} from '../../copy/clone.ts';
-import type { NewVolume } from '../../copy/volume-copy.ts';
-import { formatSize } from '../../disk-size.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { readGuest, writeGuest } from '../../guest-store.ts';
+} from '../../core/copy/clone.ts';
+import type { NewVolume } from '../../core/copy/volume-copy.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { makeCloudInitDrive } from '../cloud-init/drive.ts';
-import { withNewMac } from '../create.ts';
 import { formatDrive } from '../drive-value.ts';
 import { qemuKind } from '../kind.ts';
-import { isRunning } from '../process.ts';
+import { withNewMac } from '../lifecycle/create.ts';
+import { isRunning } from '../lifecycle/process.ts';
 import { cloneProperties } from './clone-config.ts';
 import { cloudInitDrives } from './guest-disks.ts';
 import { copyLive } from './live-clone.ts';

@@ -8,21 +8,21 @@ import {
   UndoSkipped,
   type UndoTable,
 } from '../../../tasks/undo.ts';
-import { tryReadGuest, whileUndisturbed } from '../../copy/copy-undos.ts';
-import { moveToVolume } from '../../copy/volume-switch.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { type StoredGuest, writeGuest } from '../../guest-store.ts';
-import { removeUnusedVolume } from '../../undo-volume.ts';
-import { driveGraph } from '../block-graph.ts';
+import { tryReadGuest, whileUndisturbed } from '../../core/copy/copy-undos.ts';
+import { moveToVolume } from '../../core/copy/volume-switch.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { type StoredGuest, writeGuest } from '../../core/guest-store.ts';
+import { removeUnusedVolume } from '../../core/undo-volume.ts';
+import { configuredDrives } from '../command-line/drive-options.ts';
+import { setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
 import { namesAnywhere } from '../config-change.ts';
-import { configuredDrives } from '../drive-options.ts';
 import { qemuKind } from '../kind.ts';
-import { withQmp } from '../power.ts';
-import { isRunning } from '../process.ts';
-import type { QmpClient } from '../qmp-client.ts';
+import { withQmp } from '../lifecycle/power.ts';
+import { isRunning } from '../lifecycle/process.ts';
+import { driveGraph } from '../qmp/block-graph.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import { closeUnused } from '../snapshot/layers.ts';
-import { setLimits } from '../throttle-group.ts';
 import { abandon, endJob, type Mirror } from './block-jobs.ts';
 
 /** Ends a copy in a running guest: `{ vmid, job, nodes }`, the names of the nodes with blanks between them. */

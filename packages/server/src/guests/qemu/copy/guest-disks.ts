@@ -2,8 +2,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigProperties } from '../../config-file.ts';
-import type { GuestDisk } from '../../guest-kind.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
 import { type DriveValue, isCdrom, isCloudInit, namesVolume, parseDrive } from '../drive-value.ts';
 
 /** Disks with a volume, unused ones not counted. Throws 'unsupported' for a device or file of the node. */

@@ -4,14 +4,14 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { DiskCopy } from '../../copy/clone.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { freshNodeNames } from '../block-graph.ts';
+import type { DiskCopy } from '../../core/copy/clone.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { whileFrozen } from '../agent/fsfreeze.ts';
 import { addDiskKey } from '../disk-key.ts';
-import { whileFrozen } from '../file-system-freeze.ts';
-import { whilePaused } from '../pause.ts';
-import { withQmp } from '../power.ts';
-import type { JsonObject, QmpClient } from '../qmp-client.ts';
+import { whilePaused } from '../lifecycle/pause.ts';
+import { withQmp } from '../lifecycle/power.ts';
+import { freshNodeNames } from '../qmp/block-graph.ts';
+import type { JsonObject, QmpClient } from '../qmp/client.ts';
 import {
   abandon,
   closeTargets,

@@ -2,7 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { LimitFor } from '../../copy/bandwidth.ts';
+import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
   type MoveRequest,
   type MoveWork,
@@ -11,25 +11,25 @@ import {
   planVolumeMove,
   readForMove,
   switchConfig,
-} from '../../copy/move.ts';
-import { type CopyPlan, makeTarget } from '../../copy/volume-copy.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { readGuest } from '../../guest-store.ts';
-import { freshNodeNames, type NodeNames } from '../block-graph.ts';
+} from '../../core/copy/move.ts';
+import { type CopyPlan, makeTarget } from '../../core/copy/volume-copy.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { driveNodes } from '../command-line/devices/block.ts';
+import { type ConfiguredDrive, configuredDrives } from '../command-line/drive-options.ts';
+import { addFreeGroup, setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
-import { driveNodes } from '../devices/block.ts';
 import { addDiskKey } from '../disk-key.ts';
-import { type ConfiguredDrive, configuredDrives } from '../drive-options.ts';
 import { isCdrom, namesVolume, parseDrive } from '../drive-value.ts';
 import { qemuKind } from '../kind.ts';
-import { whilePaused } from '../pause.ts';
-import { withQmp } from '../power.ts';
-import { isRunning } from '../process.ts';
+import { whilePaused } from '../lifecycle/pause.ts';
+import { withQmp } from '../lifecycle/power.ts';
+import { isRunning } from '../lifecycle/process.ts';
+import { resolveVolume } from '../lifecycle/start-host.ts';
 import { hasIoUring } from '../qemu-facts.ts';
-import type { JsonObject } from '../qmp-client.ts';
+import { freshNodeNames, type NodeNames } from '../qmp/block-graph.ts';
+import type { JsonObject } from '../qmp/client.ts';
 import { closeUnused } from '../snapshot/layers.ts';
-import { resolveVolume } from '../start-host.ts';
-import { addFreeGroup, setLimits } from '../throttle-group.ts';
 import { movingMirrorOf, sparseTarget, startMirror, switchOver, untilJobs } from './block-jobs.ts';
 import { resumeUndo, settleMoveUndo } from './copy-undos.ts';
 

@@ -1,9 +1,9 @@
 /** What giving a disk to another virtual machine needs beside the way that all guests go. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ReassignOperations } from '../../copy/reassign.ts';
-import { withoutBootDevice } from '../boot-order.ts';
+import type { ReassignOperations } from '../../core/copy/reassign.ts';
 import { recordChanges } from '../cloud-init/changes.ts';
+import { withoutBootDevice } from '../command-line/boot-order.ts';
 import { applyPending, mergeChange } from '../config-change.ts';
 import { demandDistinctVolumes } from '../disks.ts';
 import { formatDrive, isCdrom, namesVolume, parseDrive } from '../drive-value.ts';

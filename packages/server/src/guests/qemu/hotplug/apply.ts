@@ -6,15 +6,22 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { driveAddress, qemuNetKeys, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestConfigFile } from '../../config-file.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
-import { readGuest, type StoredGuest, writeGuest } from '../../guest-store.ts';
-import { failed, type Outcome, type Problems, problemsOf, type Waiting, waits } from '../../live-outcome.ts';
-import { noteWaiting } from '../../waiting-reasons.ts';
+import type { GuestConfigFile } from '../../core/config/config-file.ts';
+import {
+  failed,
+  type Outcome,
+  type Problems,
+  problemsOf,
+  type Waiting,
+  waits,
+} from '../../core/config/hotplug-result.ts';
+import { noteWaiting } from '../../core/config/pending-reasons.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest, type StoredGuest, writeGuest } from '../../core/guest-store.ts';
 import { applyPending, droppedVolumes, namesAnywhere } from '../config-change.ts';
 import { removeVolumes } from '../disks.ts';
-import { withQmp } from '../power.ts';
-import type { QmpClient } from '../qmp-client.ts';
+import { withQmp } from '../lifecycle/power.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { changeCpuCount, changeCpuLimits } from './cpu.ts';
 import { changeDrive } from './drive.ts';

@@ -1,14 +1,14 @@
 /** Discs of a running guest's CD-ROM drives: inserted, exchanged, ejected. Works on every bus and needs no hotplug. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Outcome, waits } from '../../live-outcome.ts';
-import { imageNodes } from '../devices/block.ts';
-import type { ConfiguredDrive } from '../drive-options.ts';
-import type { ResolvedVolume } from '../host-input.ts';
-import { keyOfDevice } from '../io-trouble.ts';
+import { type Outcome, waits } from '../../core/config/hotplug-result.ts';
+import { imageNodes } from '../command-line/devices/block.ts';
+import type { ConfiguredDrive } from '../command-line/drive-options.ts';
+import type { ResolvedVolume } from '../command-line/host-input.ts';
+import { resolveVolume } from '../lifecycle/start-host.ts';
+import { keyOfDevice } from '../monitor/io-errors.ts';
 import { hasIoUring } from '../qemu-facts.ts';
-import type { QmpClient } from '../qmp-client.ts';
-import { resolveVolume } from '../start-host.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import { driveNodeNames, releaseVolume } from './drive-nodes.ts';
 import type { LiveGuest } from './live-guest.ts';
 

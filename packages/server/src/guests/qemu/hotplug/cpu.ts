@@ -1,8 +1,8 @@
 /** CPUs of a running guest: plugged in and taken away one by one; and how much of the node's CPUs it may use. */
 import { msg } from '@ryokan/api/text.ts';
-import { guestCgroup } from '../../../host/cgroup.ts';
-import { failed, type Outcome, waits } from '../../live-outcome.ts';
-import { addPluggedCpu, cpuTopology } from '../devices/cpu.ts';
+import { guestCgroup } from '../../../host/process/cgroup.ts';
+import { failed, type Outcome, waits } from '../../core/config/hotplug-result.ts';
+import { addPluggedCpu, cpuTopology } from '../command-line/devices/cpu.ts';
 import type { LiveChange, LiveGuest } from './live-guest.ts';
 import { LivePlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';

@@ -1,9 +1,9 @@
 /** Block nodes that stay in QEMU when a drive's device has gone. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { removeDriveNodes } from '../block-graph.ts';
-import { type QmpClient, QmpError } from '../qmp-client.ts';
-import { dropGroups } from '../throttle-group.ts';
+import { dropGroups } from '../command-line/throttle-group.ts';
+import { removeDriveNodes } from '../qmp/block-graph.ts';
+import { type QmpClient, QmpError } from '../qmp/client.ts';
 
 /** All nodes of a drive, those of later images and discs too: `drive-scsi0`, `format-scsi0-2`. */
 export async function driveNodeNames(qmp: QmpClient, key: string): Promise<string[]> {

@@ -1,18 +1,18 @@
 /** Disks and CD-ROM drives of a running guest: plugged in, taken away, changed in place. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Outcome, orBack, waits } from '../../live-outcome.ts';
-import { differingFields } from '../../same-value.ts';
+import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
+import { differingFields } from '../../core/config/same-value.ts';
+import type { Guest } from '../command-line/context.ts';
+import { addDrive, controllerOf, hasSingleControllers, iothreadId } from '../command-line/devices/drives.ts';
+import { type ConfiguredDrive, configuredDrives } from '../command-line/drive-options.ts';
+import type { QemuHost } from '../command-line/host-input.ts';
+import { setLimits } from '../command-line/throttle-group.ts';
 import { fieldsOf } from '../config.ts';
-import { addDrive, controllerOf, hasSingleControllers, iothreadId } from '../devices/drives.ts';
 import { addDiskKey } from '../disk-key.ts';
-import { type ConfiguredDrive, configuredDrives } from '../drive-options.ts';
 import { parseDrive } from '../drive-value.ts';
-import type { Guest } from '../guest-context.ts';
-import type { QemuHost } from '../host-input.ts';
-import type { QmpClient } from '../qmp-client.ts';
-import { resolveVolume } from '../start-host.ts';
-import { setLimits } from '../throttle-group.ts';
+import { resolveVolume } from '../lifecycle/start-host.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import { changeMedium } from './cdrom.ts';
 import { releaseVolume } from './drive-nodes.ts';
 import type { LiveChange, LiveGuest } from './live-guest.ts';
@@ -21,7 +21,7 @@ import { deviceIds, releaseDevice } from './release.ts';
 
 /** What a drive's options are to a running guest besides its limits: nothing. They are for backups, replication and people. */
 const inert: ReadonlySet<string> = new Set(['backup', 'replicate', 'shared', 'size']);
-/** What options mean that a drive does not have, see devices/block.ts. */
+/** What options mean that a drive does not have, see guests/qemu/command-line/devices/block.ts. */
 const whenAbsent = { detect_zeroes: true, discard: 'ignore' };
 const limit = /^(?:m?bps|iops)(?:_|$)/;
 

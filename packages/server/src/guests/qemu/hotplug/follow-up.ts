@@ -2,9 +2,9 @@
 
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
-import { readGuest } from '../../guest-store.ts';
-import { isRunning } from '../process.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { isRunning } from '../lifecycle/process.ts';
 import { applyToRunning } from './apply.ts';
 
 /** How long a task that works on the guest is waited for (ms). */

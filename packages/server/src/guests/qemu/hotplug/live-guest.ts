@@ -1,14 +1,14 @@
 /** A running guest whose configuration changes: what it runs with, and the connection by which it is changed. */
-import type { ConfigProperties } from '../../config-file.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { type Guest, guestContext } from '../command-line/context.ts';
+import { withHardware } from '../command-line/hardware-version.ts';
+import type { QemuHost } from '../command-line/host-input.ts';
+import { runningMachineType } from '../command-line/machine-version.ts';
 import { readQemuConfig } from '../config.ts';
-import { type Guest, guestContext } from '../guest-context.ts';
-import { withHardware } from '../hardware-version.ts';
-import type { QemuHost } from '../host-input.ts';
 import { type HotplugFeature, hotplugFeatures } from '../hotplug-features.ts';
-import { runningMachineType } from '../machine-version.ts';
-import type { QmpClient } from '../qmp-client.ts';
-import { nodeFacts } from '../start-host.ts';
+import { nodeFacts } from '../lifecycle/start-host.ts';
+import type { QmpClient } from '../qmp/client.ts';
 
 /** One key of the configuration that is to change. */
 export interface LiveChange {
@@ -28,7 +28,7 @@ export interface LiveGuest {
   readonly properties: ConfigProperties;
   readonly features: ReadonlySet<HotplugFeature>;
   /**
-   * The guest as its devices are described (see guest-context.ts), with one key changed and with what the node has made
+   * The guest as its devices are described (see guests/qemu/command-line/context.ts), with one key changed and with what the node has made
    * for it.
    */
   describe(change: { key: string; value: string | undefined }, made?: Partial<QemuHost>): Guest;

@@ -1,10 +1,15 @@
 /** Memory of a running guest: modules plugged in and taken away, and the target of its balloon. */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { failed, type Outcome, waits } from '../../live-outcome.ts';
-import { addMemoryModule, hasPluggableMemory, type MemoryModule, memoryLayout } from '../devices/memory.ts';
-import type { Guest } from '../guest-context.ts';
-import type { QmpClient } from '../qmp-client.ts';
+import { failed, type Outcome, waits } from '../../core/config/hotplug-result.ts';
+import type { Guest } from '../command-line/context.ts';
+import {
+  addMemoryModule,
+  hasPluggableMemory,
+  type MemoryModule,
+  memoryLayout,
+} from '../command-line/devices/memory.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import type { LiveChange, LiveGuest } from './live-guest.ts';
 import { LivePlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';

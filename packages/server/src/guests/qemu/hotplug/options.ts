@@ -2,7 +2,7 @@
 
 import { agentFields, type QemuAgent } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Outcome, waits } from '../../live-outcome.ts';
+import { type Outcome, waits } from '../../core/config/hotplug-result.ts';
 import { optionOf } from '../config.ts';
 import type { LiveChange, LiveGuest } from './live-guest.ts';
 

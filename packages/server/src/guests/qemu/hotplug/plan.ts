@@ -2,9 +2,9 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { DeviceSink, OptionValue } from '../arguments.ts';
-import type { JsonObject, JsonValue, QmpClient } from '../qmp-client.ts';
-import type { QmpCommand } from '../start-commands.ts';
+import type { DeviceSink, OptionValue } from '../command-line/arguments.ts';
+import type { QmpCommand } from '../lifecycle/start-commands.ts';
+import type { JsonObject, JsonValue, QmpClient } from '../qmp/client.ts';
 import { releaseDevice } from './release.ts';
 
 interface PlanStep {

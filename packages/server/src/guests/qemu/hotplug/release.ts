@@ -1,7 +1,7 @@
 /** Which devices a running guest has, and taking one away: the guest has a say in that. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type QmpClient, QmpError, type QmpEvent } from '../qmp-client.ts';
+import { type QmpClient, QmpError, type QmpEvent } from '../qmp/client.ts';
 
 /** How long a guest gets to let go of a device (ms). */
 export const releaseTimeout = 10_000;

@@ -2,10 +2,10 @@
 
 import { qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
-import { readGuest } from '../../guest-store.ts';
-import { withQmp } from '../power.ts';
-import { isRunning } from '../process.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { withQmp } from '../lifecycle/power.ts';
+import { isRunning } from '../lifecycle/process.ts';
 import { dropDrive } from './drive.ts';
 import { type LiveGuest, liveGuest } from './live-guest.ts';
 import { dropNetDevice } from './network.ts';

@@ -2,11 +2,17 @@
 
 import type { QemuConfigKey } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Outcome, orBack, waits } from '../../live-outcome.ts';
-import { hasTablet } from '../devices/display.ts';
-import { addTablet, addUsbDevice, addXhci, isRedirected, usesOneController } from '../devices/usb.ts';
+import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
+import { hasTablet } from '../command-line/devices/display.ts';
+import {
+  addTablet,
+  addUsbDevice,
+  addXhci,
+  isRedirected,
+  usesOneController,
+} from '../command-line/devices/usb.ts';
 import { guestAccount } from '../guest-account.ts';
-import { hostUsb } from '../host-devices.ts';
+import { hostUsb } from '../resources/host-devices.ts';
 import type { LiveChange, LiveGuest } from './live-guest.ts';
 import { LivePlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';

@@ -1,9 +1,9 @@
 /** Bringing a saved state into a QEMU that was started to wait for one. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
-import type { QemuHost } from '../host-input.ts';
-import { nextEvent, type QmpClient } from '../qmp-client.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import type { QemuHost } from '../command-line/host-input.ts';
+import { nextEvent, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { sendState } from './stream.ts';
 

@@ -7,15 +7,17 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { commandLine } from '../../../host/procfs.ts';
-import { readableSize } from '../../../storage/image-names.ts';
+import { commandLine } from '../../../host/process/procfs.ts';
+import { readableSize } from '../../../storage/images/image-names.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { readGuest } from '../../guest-store.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { runningMachineType } from '../command-line/machine-version.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { guestAccount } from '../guest-account.ts';
 import { deviceIds } from '../hotplug/release.ts';
-import { runningMachineType } from '../machine-version.ts';
+import { demandRunning } from '../lifecycle/power.ts';
+import { type QmpClient, QmpError } from '../qmp/client.ts';
 import {
   endMigration,
   type Migration,
@@ -23,9 +25,7 @@ import {
   settledStatus,
   stopEmulated,
   untilStatus,
-} from '../migration-job.ts';
-import { demandRunning } from '../power.ts';
-import { type QmpClient, QmpError } from '../qmp-client.ts';
+} from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { StateReceiver } from './stream.ts';
 

@@ -7,8 +7,8 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Owner } from '../../../host/files.ts';
-import { readableSize } from '../../../storage/image-names.ts';
-import { connectUnix } from '../json-socket.ts';
+import { readableSize } from '../../../storage/images/image-names.ts';
+import { connectUnix } from '../qmp/json-socket.ts';
 
 /** Bytes that are read from a volume at a time. */
 const piece = 1024 * 1024;

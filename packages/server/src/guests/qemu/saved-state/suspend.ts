@@ -3,11 +3,11 @@
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { UndoContext } from '../../../tasks/undo.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { changeFile, demandUnlocked, readGuest } from '../../guest-store.ts';
-import { removeUnusedVolume } from '../../undo-volume.ts';
-import { demandRunning, endProcess, guestLock, withQmp, withQmpIfRunning } from '../power.ts';
-import { guestProcess } from '../process.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { changeFile, demandUnlocked, readGuest } from '../../core/guest-store.ts';
+import { removeUnusedVolume } from '../../core/undo-volume.ts';
+import { demandRunning, endProcess, guestLock, withQmp, withQmpIfRunning } from '../lifecycle/power.ts';
+import { guestProcess } from '../lifecycle/process.ts';
 import { endSaving, runningHardware, saveState } from './save.ts';
 import { makeStateVolume, stateStorage } from './volume.ts';
 import { withoutState } from './wake.ts';

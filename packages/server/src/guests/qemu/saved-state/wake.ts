@@ -3,15 +3,15 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { UndoContext } from '../../../tasks/undo.ts';
-import type { ConfigProperties, GuestConfigFile } from '../../config-file.ts';
-import { guestEnded } from '../../guest-ended.ts';
-import type { ChangeContext, GuestServices } from '../../guest-services.ts';
-import { changeFile, readGuest, salvageGuest, unlocked } from '../../guest-store.ts';
-import { removeUnusedVolume } from '../../undo-volume.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { changeFile, readGuest, salvageGuest, unlocked } from '../../core/guest-store.ts';
+import { guestEnded } from '../../core/on-exit.ts';
+import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { qemuKind } from '../kind.ts';
-import { withQmpIfRunning } from '../power.ts';
-import { guestProcess, signalProcess, waitForExit } from '../process.ts';
-import type { QmpClient } from '../qmp-client.ts';
+import { withQmpIfRunning } from '../lifecycle/power.ts';
+import { guestProcess, signalProcess, waitForExit } from '../lifecycle/process.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import { type StateToLoad, stateIn } from './load.ts';
 import { removeState } from './volume.ts';
 

@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { ConfigProperties } from '../../config-file.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { demandSnapshotFormat, driverOf, noSnapshots } from '../../snapshots/operations.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { demandSnapshotFormat, driverOf, noSnapshots } from '../../core/snapshots/operations.ts';
 import { disksOf } from '../copy/guest-disks.ts';
 import { parseDrive } from '../drive-value.ts';
 import { qemuKind } from '../kind.ts';
-import { isRunning } from '../process.ts';
+import { isRunning } from '../lifecycle/process.ts';
 import { qemuVersion } from '../qemu-facts.ts';
 
 /** Throws 'unsupported', and says which disk is why, when no snapshot of the guest can be taken now. */

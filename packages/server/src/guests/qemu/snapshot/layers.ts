@@ -5,6 +5,9 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { LiveLayers, QemuBlockSource } from '../../../storage/driver.ts';
+import { dropGroups } from '../command-line/throttle-group.ts';
+import { abandon, endJob, finalize, type Mirror, untilJobs } from '../copy/block-jobs.ts';
+import { driveNodeNames } from '../hotplug/drive-nodes.ts';
 import {
   type BlockNode,
   driveGraph,
@@ -13,11 +16,8 @@ import {
   namesFrom,
   removeNodes,
   rootNode,
-} from '../block-graph.ts';
-import { abandon, endJob, finalize, type Mirror, untilJobs } from '../copy/block-jobs.ts';
-import { driveNodeNames } from '../hotplug/drive-nodes.ts';
-import type { JsonObject, QmpClient } from '../qmp-client.ts';
-import { dropGroups } from '../throttle-group.ts';
+} from '../qmp/block-graph.ts';
+import type { JsonObject, QmpClient } from '../qmp/client.ts';
 
 /** An image with the options of its drive, as a start would open it: qcow2 node with its file node inside. */
 export type DescribeImage = (

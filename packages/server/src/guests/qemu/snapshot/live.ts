@@ -1,11 +1,11 @@
 /** Snapshots of disks, whether the guest runs or not: by QEMU, by the storage, or by QEMU for the storage. */
 import type { LayeredSnapshots, StorageDriver } from '../../../storage/driver.ts';
-import type { GuestDisk } from '../../guest-kind.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { driverOf, hasSnapshot } from '../../snapshots/operations.ts';
-import { driveGraph, rootNode } from '../block-graph.ts';
-import { whilePaused } from '../pause.ts';
-import type { JsonObject, QmpClient } from '../qmp-client.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { driverOf, hasSnapshot } from '../../core/snapshots/operations.ts';
+import { whilePaused } from '../lifecycle/pause.ts';
+import { driveGraph, rootNode } from '../qmp/block-graph.ts';
+import type { JsonObject, QmpClient } from '../qmp/client.ts';
 import { closeUnused, liveLayers, openFiles, openOverlay, type RunningDisk, settleMerge } from './layers.ts';
 import { runningDisk } from './running-disk.ts';
 

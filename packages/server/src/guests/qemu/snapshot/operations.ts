@@ -1,7 +1,7 @@
 /** What snapshots of a virtual machine need beside the way that all guests go. */
-import type { SnapshotOperations } from '../../snapshots/operations.ts';
+import type { SnapshotOperations } from '../../core/snapshots/operations.ts';
 import { qemuKind } from '../kind.ts';
-import { stopGuest, withQmpIfRunning } from '../power.ts';
+import { stopGuest, withQmpIfRunning } from '../lifecycle/power.ts';
 import { demandSnapshots } from './disks.ts';
 import { abandonDisk, removeFromDisk, settleRemoval } from './live.ts';
 

@@ -1,15 +1,15 @@
 /** How a running guest's disk is opened: with the options of its drive, as at a start. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestDisk } from '../../guest-kind.ts';
-import type { GuestServices } from '../../guest-services.ts';
-import { readGuest } from '../../guest-store.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { fileNode, imageNodes } from '../command-line/devices/block.ts';
+import { configuredDrives } from '../command-line/drive-options.ts';
 import { requireQemuConfig } from '../config.ts';
-import { fileNode, imageNodes } from '../devices/block.ts';
-import { configuredDrives } from '../drive-options.ts';
+import { resolveVolume } from '../lifecycle/start-host.ts';
 import { hasIoUring } from '../qemu-facts.ts';
-import type { QmpClient } from '../qmp-client.ts';
-import { resolveVolume } from '../start-host.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import { layerProblem } from './disks.ts';
 import type { RunningDisk } from './layers.ts';
 

@@ -1,6 +1,6 @@
 /** How a document of the firewall is changed: compare-and-set, with the digest of the list that a client has seen. */
 import { digestMismatch } from '@ryokan/api/errors.ts';
-import { type ConfigStore, update } from '../../../cluster/store.ts';
+import { type ConfigStore, update } from '../../../config-store/store.ts';
 import { digestOf, type FirewallDocument, formatDocument, parseDocument } from '../document.ts';
 
 export interface ChangeTarget {

@@ -1,7 +1,7 @@
 /** Security groups of the datacenter, and the rules everywhere that insert them. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigStore, ConflictError } from '../../../cluster/store.ts';
+import { type ConfigStore, ConflictError } from '../../../config-store/store.ts';
 import {
   addSection,
   entryLines,

@@ -7,8 +7,8 @@ import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync }
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../../host/exec.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
+import { run } from '../../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { interfaceExists } from '../../bridge.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';

@@ -3,8 +3,8 @@ import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isIpv6 } from '@ryokan/api/schema/formats.ts';
-import { run } from '../../../host/exec.ts';
 import { errorCode, readTextIfPresent } from '../../../host/files.ts';
+import { run } from '../../../host/process/exec.ts';
 
 /** A service on another machine; the gateway is found anew each time. */
 export interface ReachTarget {

@@ -2,7 +2,7 @@
  * IPv6 addresses from the advertisements of a router. ifupdown2 removes them whenever it loads a configuration, because no file names
  * them, and routers repeat their advertisements only every few minutes.
  */
-import { run } from '../../../host/exec.ts';
+import { run } from '../../../host/process/exec.ts';
 import { interfaceExists } from '../../bridge.ts';
 
 /** As `ip -json address` prints them; what does not match is an empty object. */

@@ -1,4 +1,4 @@
-import { lxcCreate } from '@ryokan/api/methods/lxc.ts';
+import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { useContext } from 'react';
 import { type GuestModel, type WizardValue, wizardContext } from '../wizard-state.ts';
 import { type ContainerDraft, type ContainerStep, createParams, emptyContainer, stepOf } from './draft.ts';

@@ -1,5 +1,5 @@
 /** What is wrong with a container's draft, before anybody asks the server. */
-import { lxcCreate } from '@ryokan/api/methods/lxc.ts';
+import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcNetFields, mountPointFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { isSshKey } from '@ryokan/api/schema/ssh-keys.ts';

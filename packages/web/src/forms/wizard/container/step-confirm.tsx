@@ -1,5 +1,5 @@
-import { Alert } from '../../../components/alert.tsx';
 import { Facts } from '../../../components/facts.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { Obstacles, SameElsewhere, StartField } from '../confirm-parts.tsx';

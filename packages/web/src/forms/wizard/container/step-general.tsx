@@ -1,5 +1,5 @@
 import { may, useSession } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { CheckField, TextField } from '../../fields.tsx';
 import { GeneralFields } from '../general-fields.tsx';

@@ -1,5 +1,5 @@
 import { Button, ExpandableSection } from '@patternfly/react-core';
-import { Empty } from '../../../components/empty.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
 import { BridgeField } from '../../bridge-field.tsx';
 import { CheckField, NumberField, SelectField, TextField } from '../../fields.tsx';

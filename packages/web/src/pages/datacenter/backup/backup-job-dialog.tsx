@@ -1,12 +1,12 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { prunePreview } from '@ryokan/api/methods/backup.ts';
+import { prunePreview } from '@ryokan/api/methods/backup/backup.ts';
 import {
   backupJobCreate,
   backupJobs,
   backupJobUpdate,
   guestsNotBackedUp,
-} from '@ryokan/api/methods/backup-jobs.ts';
-import { storageList } from '@ryokan/api/methods/storage.ts';
+} from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { storageList } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
@@ -17,7 +17,7 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
 import { type BackupMode, backupModes, modeHelp, modeNames } from '../../guest/backups/modes.ts';
-import { deduplicates, type StorageDefinition } from '../storage-definition.ts';
+import { deduplicates, type StorageDefinition } from '../storage/storage-definition.ts';
 import { isWhole, selectionOf, selectionParams } from './guest-selection.ts';
 import { GuestSelectionFields } from './guest-selection-fields.tsx';
 

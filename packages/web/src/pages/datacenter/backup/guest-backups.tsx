@@ -1,13 +1,13 @@
 import { Button } from '@patternfly/react-core';
-import { guestBackupStates, recoveryKeyInfo } from '@ryokan/api/methods/backup-proof.ts';
+import { guestBackupStates, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { useCall } from '../../../api/query.ts';
 import { useSession } from '../../../api/session.ts';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
-import { Empty } from '../../../components/empty.tsx';
-import { ErrorNotice } from '../../../components/error-notice.tsx';
-import { Loading } from '../../../components/loading.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { lazyPage } from '../../../i18n/lazy-page.ts';

@@ -1,10 +1,10 @@
-import { recoveryKeyCreate, recoveryKeyInfo } from '@ryokan/api/methods/backup-proof.ts';
+import { recoveryKeyCreate, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { KeyDialog } from '../key-dialog.tsx';
+import { KeyDialog } from '../access/key-dialog.tsx';
 
 /** Makes the key that opens the backups of the nodes themselves, and shows it once. */
 export default function RecoveryKeyDialog({ renews, onClose }: { renews: boolean; onClose: () => void }) {

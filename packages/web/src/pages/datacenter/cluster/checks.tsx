@@ -1,9 +1,9 @@
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
-import { clusterChangeCheck } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterChangeCheck } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { textOfWire } from '@ryokan/api/text.ts';
 import { useCall } from '../../../api/query.ts';
-import { Alert } from '../../../components/alert.tsx';
-import { Loaded } from '../../../components/loaded.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import './cluster.css';

@@ -1,9 +1,9 @@
 import { Button } from '@patternfly/react-core';
-import { clusterStanding } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterStanding } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { Empty } from '../../../components/empty.tsx';
-import { Loaded } from '../../../components/loaded.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import './cluster.css';
 import { CreateClusterDialog } from './create-dialog.tsx';

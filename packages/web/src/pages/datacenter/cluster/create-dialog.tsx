@@ -1,6 +1,6 @@
 import { checkValue } from '@ryokan/api/check-value.ts';
-import { clusterStatus } from '@ryokan/api/methods/cluster.ts';
-import { clusterCreate } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
+import { clusterCreate } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { taskDone } from '../../../api/run.ts';

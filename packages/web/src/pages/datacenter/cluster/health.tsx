@@ -1,10 +1,10 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { clusterHealth } from '@ryokan/api/methods/cluster-health.ts';
+import { clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
 import { useCall } from '../../../api/query.ts';
 import { Badge } from '../../../components/badge.tsx';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
 import { Panel } from '../../../components/facts.tsx';
-import { Loaded } from '../../../components/loaded.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { everyMs } from './use-cluster.ts';

@@ -1,6 +1,6 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { clusterJoinCheck } from '@ryokan/api/methods/cluster-config.ts';
-import { Alert } from '../../../components/alert.tsx';
+import type { clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { CheckList, textOfCheck } from './checks.tsx';
 

@@ -1,5 +1,5 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { queryClient } from '../../../api/query.ts';
 import { taskDone } from '../../../api/run.ts';

@@ -1,10 +1,10 @@
 import { splitHostPort } from '@ryokan/api/host-port.ts';
-import { clusterJoinToken } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterJoinToken } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useEffect, useState } from 'react';
 import { api } from '../../../api/session.ts';
 import { CodeBlock } from '../../../components/code-block.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
-import { Loaded } from '../../../components/loaded.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { encodeJoinInfo } from './join-info.ts';
 

@@ -1,4 +1,4 @@
-import { clusterLeave } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterLeave } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { queryClient } from '../../../api/query.ts';
 import { taskDone } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';

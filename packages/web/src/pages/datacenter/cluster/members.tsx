@@ -1,13 +1,13 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { clusterNodes, type clusterStanding } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterNodes, type clusterStanding } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'react-router';
 import { useCall } from '../../../api/query.ts';
 import { may } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ClusterHealth } from './health.tsx';
 import { JoinInfoDialog } from './join-info-dialog.tsx';

@@ -1,6 +1,6 @@
-import { clusterStanding } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterStanding } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useCall } from '../../../api/query.ts';
-import { Alert } from '../../../components/alert.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import './cluster.css';
 

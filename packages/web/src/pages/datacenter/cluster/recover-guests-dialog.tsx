@@ -1,8 +1,8 @@
-import { nodeRecoverGuests } from '@ryokan/api/methods/nodes.ts';
+import { nodeRecoverGuests } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
 import { api } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 

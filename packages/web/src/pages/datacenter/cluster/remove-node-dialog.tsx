@@ -1,10 +1,10 @@
-import { clusterResources, clusterStatus } from '@ryokan/api/methods/cluster.ts';
-import { clusterNodes, clusterRemoveNode } from '@ryokan/api/methods/cluster-config.ts';
+import { clusterResources, clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
+import { clusterNodes, clusterRemoveNode } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ChangeChecks } from './checks.tsx';

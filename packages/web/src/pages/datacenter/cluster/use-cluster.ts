@@ -1,5 +1,5 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { clusterStatus } from '@ryokan/api/methods/cluster.ts';
+import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { may, useSession } from '../../../api/session.ts';

@@ -1,10 +1,10 @@
 import { Button } from '@patternfly/react-core';
-import { haArm, haDisarm, haStatus } from '@ryokan/api/methods/ha-status.ts';
+import { haArm, haDisarm, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api, may } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { toastError } from '../../../components/toasts.tsx';
+import { toastError } from '../../../components/feedback/toasts.tsx';
 import { useT } from '../../../i18n/index.ts';
 
 /** Switches HA off for the whole cluster while its network is worked on. */

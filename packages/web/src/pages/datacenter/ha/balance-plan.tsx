@@ -1,6 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { haBalance, haRebalance } from '@ryokan/api/methods/ha-status.ts';
+import { haBalance, haRebalance } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useEffect, useState } from 'react';
 import { Link } from 'react-router';
 import { nameOf } from '../../../api/guest-kinds.ts';
@@ -9,10 +9,10 @@ import { onTaskEnd } from '../../../api/live.ts';
 import { useCall } from '../../../api/query.ts';
 import { api, may } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
-import { ErrorNotice } from '../../../components/error-notice.tsx';
 import { Panel } from '../../../components/facts.tsx';
-import { RunningTasks } from '../../../components/running-tasks.tsx';
+import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { RunningTasks } from '../../../components/feedback/running-tasks.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 

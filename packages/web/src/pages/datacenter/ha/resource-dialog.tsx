@@ -1,6 +1,6 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { haAdvice, haResourceCreate, haResourceUpdate } from '@ryokan/api/methods/ha.ts';
-import { haStatus } from '@ryokan/api/methods/ha-status.ts';
+import { haAdvice, haResourceCreate, haResourceUpdate } from '@ryokan/api/methods/ha/ha.ts';
+import { haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { nameOf } from '../../../api/guest-kinds.ts';
@@ -8,7 +8,7 @@ import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useHaStateText } from '../../../components/ha-state.tsx';
 import { SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';

@@ -1,13 +1,13 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { haRuleCreate, haRules, haRuleUpdate } from '@ryokan/api/methods/ha.ts';
-import { haStatus } from '@ryokan/api/methods/ha-status.ts';
+import { haRuleCreate, haRules, haRuleUpdate } from '@ryokan/api/methods/ha/ha.ts';
+import { haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useState } from 'react';
 import { nameOf } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { ChecksField } from '../../../forms/checks-field.tsx';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';

@@ -1,5 +1,5 @@
 import { Button } from '@patternfly/react-core';
-import { haRuleDelete, haRules } from '@ryokan/api/methods/ha.ts';
+import { haRuleDelete, haRules } from '@ryokan/api/methods/ha/ha.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { nameOf } from '../../../api/guest-kinds.ts';
@@ -9,9 +9,9 @@ import { isGuest } from '../../../api/rows.ts';
 import { api, may } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
-import { Empty } from '../../../components/empty.tsx';
 import { Panel } from '../../../components/facts.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { type Rule, RuleDialog } from './rule-dialog.tsx';

@@ -1,11 +1,11 @@
 /** Chooses what a mapping stands for on one node. */
-import { hardwarePci, hardwareUsb } from '@ryokan/api/methods/node-hardware.ts';
+import { hardwarePci, hardwareUsb } from '@ryokan/api/methods/node/node-hardware.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { HostChoice } from '../../guest/dialogs/host-choice.tsx';
-import { hubClass } from '../../guest/dialogs/usb-dialog.tsx';
+import { HostChoice } from '../../guest/vm/dialogs/host-choice.tsx';
+import { hubClass } from '../../guest/vm/dialogs/usb-dialog.tsx';
 import { dirEntry, type MappingKind, pciEntry, usbEntry, usbPort } from './mapping-kinds.ts';
 
 interface Props {

@@ -3,7 +3,7 @@ import { useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
-import { RowButton } from '../../../components/value-table.tsx';
+import { RowButton } from '../../../components/tables/value-table.tsx';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';

@@ -1,8 +1,8 @@
 /** The three kinds of resource mappings: their calls, and how an entry for one node is written and shown. */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { dirMappings, pciMappings, usbMappings } from '@ryokan/api/methods/cluster-mapping.ts';
-import type { hardwarePci, hardwareUsb } from '@ryokan/api/methods/node-hardware.ts';
+import { dirMappings, pciMappings, usbMappings } from '@ryokan/api/methods/cluster/cluster-mapping.ts';
+import type { hardwarePci, hardwareUsb } from '@ryokan/api/methods/node/node-hardware.ts';
 import { dirMapFields, pciMapFields, usbMapFields } from '@ryokan/api/schema/mapping.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { TObject } from '@ryokan/api/schema/types.ts';

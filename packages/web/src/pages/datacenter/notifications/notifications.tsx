@@ -7,18 +7,18 @@ import {
   notificationTest,
   sendmailTargets,
   smtpTargets,
-} from '@ryokan/api/methods/notifications.ts';
+} from '@ryokan/api/methods/cluster/notifications.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';
 import { api, may } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
-import { Empty } from '../../../components/empty.tsx';
-import { ErrorNotice } from '../../../components/error-notice.tsx';
-import { Loading } from '../../../components/loading.tsx';
-import type { MenuEntry } from '../../../components/row-menu.tsx';
-import { toast } from '../../../components/toasts.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
+import { toast } from '../../../components/feedback/toasts.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
+import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useComment } from '../../../util/use-comment.ts';
 import { TargetDialog } from './target-dialog.tsx';

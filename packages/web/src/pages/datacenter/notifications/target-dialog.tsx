@@ -3,11 +3,11 @@ import {
   notificationTargets,
   sendmailTargets,
   smtpTargets,
-} from '@ryokan/api/methods/notifications.ts';
+} from '@ryokan/api/methods/cluster/notifications.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
-import { Loading } from '../../../components/loading.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';

@@ -5,7 +5,7 @@ import {
   accessRealmSync,
   accessRealms,
   accessRealmUpdate,
-} from '@ryokan/api/methods/access-realms.ts';
+} from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';

@@ -5,7 +5,7 @@ import type {
   accessRealmCreate,
   accessRealmPreview,
   accessRealmUpdate,
-} from '@ryokan/api/methods/access-realms.ts';
+} from '@ryokan/api/methods/access/access-realms.ts';
 import {
   fixedRealmFields,
   type RealmField,

@@ -1,4 +1,4 @@
-import { accessRealmPreview, accessRealmSync } from '@ryokan/api/methods/access-realms.ts';
+import { accessRealmPreview, accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
 import { follow } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';

@@ -1,5 +1,9 @@
-import { accessRealms } from '@ryokan/api/methods/access-realms.ts';
-import { realmSyncJobCreate, realmSyncJobs, realmSyncJobUpdate } from '@ryokan/api/methods/cluster-jobs.ts';
+import { accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
+import {
+  realmSyncJobCreate,
+  realmSyncJobs,
+  realmSyncJobUpdate,
+} from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';

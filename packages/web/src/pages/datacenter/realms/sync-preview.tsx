@@ -1,7 +1,7 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { accessRealmPreview } from '@ryokan/api/methods/access-realms.ts';
+import type { accessRealmPreview } from '@ryokan/api/methods/access/access-realms.ts';
 import { textsIn } from '@ryokan/api/text.ts';
-import { Alert } from '../../../components/alert.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { changeWords } from './realm-words.ts';

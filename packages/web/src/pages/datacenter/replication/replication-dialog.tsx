@@ -1,4 +1,8 @@
-import { replicationCreate, replicationList, replicationUpdate } from '@ryokan/api/methods/replication.ts';
+import {
+  replicationCreate,
+  replicationList,
+  replicationUpdate,
+} from '@ryokan/api/methods/migration/replication.ts';
 import { useState } from 'react';
 import { nameOf } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';

@@ -1,7 +1,11 @@
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { nodeReplicationRun, replicationDelete, replicationList } from '@ryokan/api/methods/replication.ts';
+import {
+  nodeReplicationRun,
+  replicationDelete,
+  replicationList,
+} from '@ryokan/api/methods/migration/replication.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
@@ -13,10 +17,10 @@ import { follow, run } from '../../../api/run.ts';
 import { api, may } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
-import { Empty } from '../../../components/empty.tsx';
-import { Loaded } from '../../../components/loaded.tsx';
-import type { MenuEntry } from '../../../components/row-menu.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
+import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';

@@ -1,5 +1,5 @@
 import { type GuestState, powerState } from '@ryokan/api/guest-actions.ts';
-import { backupRun } from '@ryokan/api/methods/backup.ts';
+import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { useState } from 'react';
 import { nameOf } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';

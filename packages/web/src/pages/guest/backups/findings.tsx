@@ -1,6 +1,6 @@
 /** What is known of a guest's backups: what is missing, or that all is well. */
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { guestBackupStates } from '@ryokan/api/methods/backup-proof.ts';
+import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useCall } from '../../../api/query.ts';
 import { may } from '../../../api/session.ts';

@@ -1,7 +1,7 @@
 /** What the API answers of a container, as its pages show it. Pure. */
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { lxcInterfaces } from '@ryokan/api/methods/lxc.ts';
-import { reachable } from '../agent/agent-model.ts';
+import type { lxcInterfaces } from '@ryokan/api/methods/lxc/lxc.ts';
+import { reachable } from '../vm/agent/agent-model.ts';
 
 /** Names of distributions by `ostype`; the rest is shown as it is written. */
 export const distributions: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 import { useT } from '../../../i18n/index.ts';
+import { OptionTable } from '../config/options.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { OptionTable } from '../options.tsx';
 import { containerOptions } from './option-rows.ts';
 
 /** The options of a container. */

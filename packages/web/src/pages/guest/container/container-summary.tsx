@@ -1,5 +1,5 @@
 import { Label } from '@patternfly/react-core';
-import { lxcInterfaces, lxcStatusCurrent } from '@ryokan/api/methods/lxc.ts';
+import { lxcInterfaces, lxcStatusCurrent } from '@ryokan/api/methods/lxc/lxc.ts';
 import { featureFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';

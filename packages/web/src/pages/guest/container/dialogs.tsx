@@ -1,10 +1,10 @@
 /** Which form a resource or network device of a container has. Loaded when the first dialog opens. */
-import type { DeviceDialogProps, DeviceDialogsProps } from '../device-dialogs.tsx';
-import { MoveDiskDialog } from '../dialogs/move-disk-dialog.tsx';
-import { ReassignDialog } from '../dialogs/reassign-dialog.tsx';
-import { RemoveDeviceDialog } from '../dialogs/remove-device-dialog.tsx';
-import { ResizeDialog } from '../dialogs/resize-dialog.tsx';
-import { TextDialog } from '../dialogs/text-dialog.tsx';
+import type { DeviceDialogProps, DeviceDialogsProps } from '../vm/device-dialogs.tsx';
+import { MoveDiskDialog } from '../vm/dialogs/move-disk-dialog.tsx';
+import { ReassignDialog } from '../vm/dialogs/reassign-dialog.tsx';
+import { RemoveDeviceDialog } from '../vm/dialogs/remove-device-dialog.tsx';
+import { ResizeDialog } from '../vm/dialogs/resize-dialog.tsx';
+import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { CpuDialog, MemoryDialog } from './limit-dialogs.tsx';
 import { AddMountDialog, EditMountDialog } from './mount-dialogs.tsx';
 import { NetDeviceDialog } from './net-device-dialog.tsx';

@@ -1,6 +1,6 @@
 import { useT } from '../../../i18n/index.ts';
+import { OptionTable } from '../config/options.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { OptionTable } from '../options.tsx';
 import { nameOptions } from './option-rows.ts';
 
 /** What a container is called and whom it asks for names. */

@@ -1,13 +1,13 @@
 import { featureFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useState } from 'react';
-import { Alert } from '../../../components/alert.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { ConfigDialog } from '../config-dialog.tsx';
-import { future } from '../config-model.ts';
-import { changeOf } from '../device-change.ts';
-import type { FormProps } from '../option-dialog.tsx';
+import { ConfigDialog } from '../config/config-dialog.tsx';
+import { future } from '../config/config-model.ts';
+import { changeOf } from '../config/device-change.ts';
+import type { FormProps } from '../config/option-dialog.tsx';
 import { featureWords } from './words.ts';
 
 /** What a container may do beyond the ordinary, with what each costs in safety. */

@@ -1,6 +1,6 @@
 /** Which keys of a container the tables of its resources and of its network devices show. */
-import type { DeviceGroup } from '../config-model.ts';
-import type { DeviceLayout } from '../hardware-model.ts';
+import type { DeviceGroup } from '../config/config-model.ts';
+import type { DeviceLayout } from '../vm/hardware-model.ts';
 
 const resources: readonly (readonly [RegExp, DeviceGroup])[] = [
   [/^memory$/, 'memory'],

@@ -3,9 +3,9 @@ import { useState } from 'react';
 import { NumberField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { ConfigDialog } from '../config-dialog.tsx';
-import { changeOf } from '../device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import { ConfigDialog } from '../config/config-dialog.tsx';
+import { changeOf } from '../config/device-change.ts';
+import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
 
 const preset = '512';
 

@@ -8,12 +8,12 @@ import { CheckField, NumberField, SelectField, TextField } from '../../../forms/
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { StorageField } from '../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { ConfigDialog } from '../config-dialog.tsx';
-import { freeKey } from '../config-model.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { Ways } from '../dialogs/host-choice.tsx';
-import { TextDialog } from '../dialogs/text-dialog.tsx';
-import { type HardwareRow, volumeOf } from '../hardware-model.ts';
+import { ConfigDialog } from '../config/config-dialog.tsx';
+import { freeKey } from '../config/config-model.ts';
+import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
+import { Ways } from '../vm/dialogs/host-choice.tsx';
+import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
+import { type HardwareRow, volumeOf } from '../vm/hardware-model.ts';
 import { isAbsolute, toggleOption } from './container-model.ts';
 import { mountWords } from './words.ts';
 

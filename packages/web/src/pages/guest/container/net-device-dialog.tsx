@@ -6,11 +6,11 @@ import { BridgeField, useBridges } from '../../../forms/bridge-field.tsx';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { ConfigDialog } from '../config-dialog.tsx';
-import { freeKey, future } from '../config-model.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { TextDialog } from '../dialogs/text-dialog.tsx';
-import type { Entries } from '../use-entries.ts';
+import { ConfigDialog } from '../config/config-dialog.tsx';
+import { freeKey, future } from '../config/config-model.ts';
+import type { Entries } from '../config/use-entries.ts';
+import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
+import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type AddressMode, addressMode, freeInterfaceName } from './container-model.ts';
 import { netDeviceWords } from './words.ts';
 

@@ -1,7 +1,7 @@
 import { deviceFields, lxcConfigFields } from '@ryokan/api/schema/lxc-config.ts';
-import { freeKey } from '../config-model.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { PropertyDialog } from '../dialogs/property-dialog.tsx';
+import { freeKey } from '../config/config-model.ts';
+import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
+import { PropertyDialog } from '../vm/dialogs/property-dialog.tsx';
 import { deviceWords } from './words.ts';
 
 /** A device of the node, such as /dev/ttyUSB0, that the container may use. */

@@ -1,5 +1,5 @@
 /** Options of a container: those of its own page, and those of its names. */
-import { grouped, type OptionRow } from '../option-list.ts';
+import { grouped, type OptionRow } from '../config/option-list.ts';
 import { distributions } from './container-model.ts';
 
 const allRows: readonly OptionRow[] = [

@@ -1,10 +1,10 @@
 import { lazy } from 'react';
-import { Loaded } from '../../../components/loaded.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
-import type { Addable } from '../add-menu.tsx';
-import { DeviceTable } from '../device-table.tsx';
+import type { Addable } from '../config/add-menu.tsx';
+import { DeviceTable } from '../config/device-table.tsx';
+import { useEntries } from '../config/use-entries.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { useEntries } from '../use-entries.ts';
 import { resourceLayout } from './layouts.ts';
 
 const Dialogs = lazy(() => import('./dialogs.tsx'));

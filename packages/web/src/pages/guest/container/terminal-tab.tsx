@@ -2,10 +2,10 @@ import { Button } from '@patternfly/react-core';
 import { guestAction } from '@ryokan/api/guest-actions.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useT } from '../../../i18n/index.ts';
+import { openConsoleWindow } from '../actions/guest-run.ts';
+import { GuestTerminal } from '../console/guest-terminal.tsx';
+import { StoppedGuest } from '../console/stopped-guest.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { openConsoleWindow } from '../guest-run.ts';
-import { GuestTerminal } from '../guest-terminal.tsx';
-import { StoppedGuest } from '../stopped-guest.tsx';
 
 /** The console of a container: a login at a terminal, its console device or a shell, as its option `cmode` says. */
 export default function TerminalTab({ guest, state }: GuestTabProps) {

@@ -1,9 +1,9 @@
 import { useState } from 'react';
 import { AreaField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { changeOf } from '../device-change.ts';
-import { Dialog, type FormProps } from '../option-dialog.tsx';
-import { variableLines, variablesOf, wrongVariable } from '../option-list.ts';
+import { changeOf } from '../config/device-change.ts';
+import { Dialog, type FormProps } from '../config/option-dialog.tsx';
+import { variableLines, variablesOf, wrongVariable } from '../config/option-list.ts';
 
 /** The environment of a container's first process, a variable a line. */
 export default function VariablesForm(props: FormProps) {

@@ -1,10 +1,10 @@
 import { AlertActionLink } from '@patternfly/react-core';
-import { clusterFirewall } from '@ryokan/api/methods/firewall.ts';
+import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { api, may } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { changed, datacenterFirewall } from './firewall-calls.ts';
 

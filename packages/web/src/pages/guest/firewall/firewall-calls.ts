@@ -9,7 +9,7 @@ import {
   containerFirewall,
   guestFirewall,
   nodeFirewall,
-} from '@ryokan/api/methods/firewall.ts';
+} from '@ryokan/api/methods/firewall/firewall.ts';
 import type { GuestRef } from '../../../api/guest-kinds.ts';
 import { overNewConnection } from '../../../api/new-connection.ts';
 import { invalidate } from '../../../api/query.ts';

@@ -1,13 +1,13 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { guestFirewall } from '@ryokan/api/methods/firewall.ts';
+import type { guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { textsIn } from '@ryokan/api/text.ts';
 import { useMemo, useState } from 'react';
-import { Alert } from '../../../components/alert.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import './firewall.css';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { Panel } from '../../../components/facts.tsx';
-import { Loading } from '../../../components/loading.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useVisible } from '../../../util/use-visible.ts';

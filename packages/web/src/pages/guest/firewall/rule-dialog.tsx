@@ -1,5 +1,5 @@
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import { clusterFirewall } from '@ryokan/api/methods/firewall.ts';
+import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
 import { useState } from 'react';
 import type { GuestRef } from '../../../api/guest-kinds.ts';

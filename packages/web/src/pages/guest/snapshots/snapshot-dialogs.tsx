@@ -8,14 +8,14 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { follow } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { AreaField, CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { type Config, volumesOf } from '../config-model.ts';
-import { copyCalls, snapshotReads } from '../copy-calls.ts';
+import { copyCalls, snapshotReads } from '../actions/copy-calls.ts';
+import { type Config, volumesOf } from '../config/config-model.ts';
 import { nameProblem, proposedName, type Snapshot } from './snapshot-tree.ts';
 import type { OpenSnapshotDialog } from './snapshots.tsx';
 

@@ -1,6 +1,6 @@
 /** Snapshots as the rows of a graph, oldest first, with the present state at the end of its line. Pure. */
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { qemuSnapshots } from '@ryokan/api/methods/qemu-snapshots.ts';
+import type { qemuSnapshots } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 
 export type Snapshot = ResultOf<typeof qemuSnapshots>[number];
 

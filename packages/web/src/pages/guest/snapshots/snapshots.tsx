@@ -4,21 +4,21 @@ import { guestAction } from '@ryokan/api/guest-actions.ts';
 import { lazy, Suspense, useMemo, useState } from 'react';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
-import { Empty } from '../../../components/empty.tsx';
-import { type Answer, Loaded } from '../../../components/loaded.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { type Answer, Loaded } from '../../../components/feedback/loaded.tsx';
+import { RunningTasks, useTasksOf } from '../../../components/feedback/running-tasks.tsx';
 import { StateBadge } from '../../../components/object-icon.tsx';
-import { type MenuEntry, RowMenu } from '../../../components/row-menu.tsx';
-import { RunningTasks, useTasksOf } from '../../../components/running-tasks.tsx';
+import { type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx';
+import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
 import { Time } from '../../../components/time.tsx';
-import { RowButton, ValueRow, ValueTable } from '../../../components/value-table.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { copyCalls, useHindrance } from '../copy-calls.ts';
+import { copyCalls, useHindrance } from '../actions/copy-calls.ts';
+import { reasonText } from '../actions/guest-run.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { reasonText } from '../guest-run.ts';
 import { type Snapshot, type SnapshotRow, snapshotRows } from './snapshot-tree.ts';
 
 const SnapshotDialogs = lazy(() => import('./snapshot-dialogs.tsx'));
-const CloneDialog = lazy(() => import('../clone-dialog.tsx'));
+const CloneDialog = lazy(() => import('../actions/clone-dialog.tsx'));
 
 export type OpenSnapshotDialog =
   | { readonly kind: 'take' }

@@ -1,7 +1,7 @@
 /** Reading and changing the network of a node: after each change all that is shown of it is asked again. */
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { nodeNetwork } from '@ryokan/api/methods/node-network.ts';
-import { nodeNetworkChange } from '@ryokan/api/methods/node-network-trial.ts';
+import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
+import { nodeNetworkChange } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { invalidate } from '../../../api/query.ts';
 
 export type Interface = ResultOf<typeof nodeNetwork>[number];

@@ -1,5 +1,5 @@
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/node-network.ts';
+import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
 import { api } from '../../../api/session.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';

@@ -1,12 +1,12 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { type nodeNatBridgeLeases, nodeNatBridgeRemove } from '@ryokan/api/methods/nodes.ts';
+import { type nodeNatBridgeLeases, nodeNatBridgeRemove } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
 import { api, may } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { DataTable } from '../../../components/data-table.tsx';
-import { Empty } from '../../../components/empty.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { NatBridgeDialog } from '../../../forms/nat-bridge-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';

@@ -1,27 +1,27 @@
 import { AlertActionLink, Button, Dropdown, MenuToggle } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
-import { nodeNetwork, nodeNetworkDelete } from '@ryokan/api/methods/node-network.ts';
+import { nodeNetwork, nodeNetworkDelete } from '@ryokan/api/methods/network/node-network.ts';
 import {
   nodeNetworkChange,
   nodeNetworkMigrate,
   nodeNetworkReturn,
-} from '@ryokan/api/methods/node-network-trial.ts';
-import { nodeNatBridgeLeases } from '@ryokan/api/methods/nodes.ts';
+} from '@ryokan/api/methods/network/node-network-trial.ts';
+import { nodeNatBridgeLeases } from '@ryokan/api/methods/node/nodes.ts';
 import { textOfWire } from '@ryokan/api/text.ts';
 import { useEffect, useState } from 'react';
 import { onTaskEnd } from '../../../api/live.ts';
 import { useCall } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';
 import { api, may } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { type Column, DataTable } from '../../../components/data-table.tsx';
-import { Empty } from '../../../components/empty.tsx';
-import { ErrorNotice } from '../../../components/error-notice.tsx';
 import { Panel } from '../../../components/facts.tsx';
-import { Loading } from '../../../components/loading.tsx';
-import { MenuEntries } from '../../../components/row-menu.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
+import { MenuEntries } from '../../../components/tables/row-menu.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import type { NodeTabProps } from '../node-page.tsx';

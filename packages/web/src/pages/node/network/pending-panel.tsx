@@ -1,19 +1,19 @@
 import { Button } from '@patternfly/react-core';
-import { nodeNetworkDiscard } from '@ryokan/api/methods/node-network.ts';
+import { nodeNetworkDiscard } from '@ryokan/api/methods/network/node-network.ts';
 import {
   nodeNetworkApply,
   nodeNetworkChange,
   nodeNetworkKeep,
   nodeNetworkRevert,
-} from '@ryokan/api/methods/node-network-trial.ts';
-import { taskStatus } from '@ryokan/api/methods/tasks.ts';
+} from '@ryokan/api/methods/network/node-network-trial.ts';
+import { taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { textOfWire, textsIn } from '@ryokan/api/text.ts';
 import { useCallback, useEffect, useState } from 'react';
 import { overNewConnection } from '../../../api/new-connection.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
-import { Alert } from '../../../components/alert.tsx';
 import { Panel } from '../../../components/facts.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { changed, type Interface, type PendingChange, refresh, type Trial } from './calls.ts';

@@ -1,4 +1,4 @@
-import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/node-network.ts';
+import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
 import { api } from '../../../api/session.ts';
 import { NumberField, SelectField, TextField } from '../../../forms/fields.tsx';

@@ -1,6 +1,6 @@
 /** The usual layouts of a node's network, as settings of its interfaces. Pure. */
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
-import type { nodeNetwork, nodeNetworkCreate } from '@ryokan/api/methods/node-network.ts';
+import type { nodeNetwork, nodeNetworkCreate } from '@ryokan/api/methods/network/node-network.ts';
 
 type Interface = ResultOf<typeof nodeNetwork>[number];
 

@@ -1,5 +1,5 @@
 /** Network scripts of Red Hat's kind, /etc/sysconfig/network-scripts: CentOS and RHEL up to 8. */
-import type { NameService } from '../../../../host/name-service.ts';
+import type { NameService } from '../../../../host/net/resolv-conf.ts';
 import { nameServiceOf } from '../names.ts';
 import type { ContainerNet } from '../setup.ts';
 import type { Step } from '../step.ts';

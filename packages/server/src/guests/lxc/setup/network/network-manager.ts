@@ -1,6 +1,6 @@
 /** NetworkManager's key files, nm-settings-keyfile(5): Fedora, RHEL and its kin from 9 on, newer openSUSE. */
 import { isIP } from 'node:net';
-import type { NameService } from '../../../../host/name-service.ts';
+import type { NameService } from '../../../../host/net/resolv-conf.ts';
 import { nameServiceOf } from '../names.ts';
 import type { ContainerNet } from '../setup.ts';
 import type { Step } from '../step.ts';

@@ -1,0 +1,57 @@
+/** `./ryokan restore-config`: puts a backup of the configuration store in its place. */
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { clusterFiles } from '@ryokan/server/cluster/pki/cluster-certificates.ts';
+import {
+  type ConfigBackup,
+  configBackups,
+  markForCluster,
+  restoreConfig,
+  timeText,
+} from '@ryokan/server/config-store/backup-files.ts';
+import { pathsOf, runningDaemon } from '../node-settings.ts';
+import { Problem, parseOptions, say } from '../terminal.ts';
+
+export async function restoreConfigCommand(args: string[]): Promise<number> {
+  const { values, positionals } = parseOptions(
+    args,
+    { data: { type: 'string' }, list: { type: 'boolean' }, cluster: { type: 'boolean' } },
+    true,
+  );
+  if (positionals.length > 1) throw new Problem('only one backup can be restored', 2);
+  const paths = pathsOf(values.data);
+  const backups = configBackups(paths.configBackups);
+  if (values.list) {
+    for (const backup of backups) say(describe(backup));
+    if (backups.length === 0) say(`no backups in ${paths.configBackups}`);
+    return 0;
+  }
+  const daemon = runningDaemon(paths);
+  if (daemon) {
+    throw new Problem(`a node runs on ${paths.root} (pid ${daemon.pid}); stop it with './ryokan down' first`);
+  }
+  const [named] = positionals;
+  const chosen = named === undefined ? backups[0]?.path : resolve(named);
+  if (chosen === undefined) throw new Problem(`there are no backups in ${paths.configBackups}`);
+  const replaced = await restoreConfig(paths, chosen);
+  say(`restored ${paths.configDb} from ${chosen}`);
+  if (replaced) say(`the file that was there is now ${replaced}`);
+  if (existsSync(clusterFiles(paths).cert) && !values.cluster) {
+    say(
+      'The node catches up with its cluster when it starts. To take the whole cluster back, add --cluster.',
+    );
+  } else {
+    if (values.cluster) {
+      await markForCluster(paths);
+      say(
+        'When this node starts, the other nodes of the cluster follow it and drop their own configuration.',
+      );
+    }
+    say('Changes since that backup are gone: guests made later have their disks, but no configuration.');
+  }
+  say(`Start the node with './ryokan up --data ${paths.root}'.`);
+  return 0;
+}
+
+const describe = ({ path, time, reason }: ConfigBackup): string =>
+  `${timeText(time)}  ${reason.padEnd(7)}  ${path}`;

@@ -1,0 +1,35 @@
+/** `./ryokan restore-node`: makes a node again of the encrypted copy that lies beside its backups. */
+import { readdirSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { createInterface } from 'node:readline/promises';
+import { restoreNodeCopy } from '@ryokan/server/backup/node-config/restore-copy.ts';
+import { pathsOf } from '../node-settings.ts';
+import { note, Problem, parseOptions, say } from '../terminal.ts';
+
+export async function restoreNode(args: string[]): Promise<number> {
+  const { values, positionals } = parseOptions(args, { data: { type: 'string' } }, true);
+  const [copy] = positionals;
+  if (copy === undefined || positionals.length > 1)
+    throw new Problem('name one file, such as /mnt/backup/dump/ryokan-node-pve1.sealed', 2);
+  const { root } = pathsOf(values.data);
+  if (entriesIn(root).length > 0)
+    throw new Problem(`${root} is not empty. Choose another folder with --data, or move it away first`);
+  note('enter the recovery key:');
+  // Not as an argument: those are in the list of processes.
+  const input = createInterface({ input: process.stdin });
+  const { value: key = '' } = await input[Symbol.asyncIterator]().next();
+  input.close();
+  await restoreNodeCopy(resolve(copy), String(key), root);
+  say(`restored the node's configuration and keys to ${root}`);
+  say(`Settings of the old machine, such as its network, are in ${root}/machine.`);
+  say(`Start the node with './ryokan up --data ${root}', then restore the guests from their backups.`);
+  return 0;
+}
+
+function entriesIn(folder: string): string[] {
+  try {
+    return readdirSync(folder);
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,91 @@
+/** `./ryokan witness`: a machine that gives a cluster one more vote, and runs no guests. */
+import { spawn } from 'node:child_process';
+import { existsSync, openSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { createInterface } from 'node:readline/promises';
+import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { dataPaths } from '@ryokan/server/host/paths.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { bundle } from '../../../../scripts/build/build.ts';
+import { ensurePackages } from '../debian.ts';
+import { decideSettings, storedSettings, storeSettings } from '../node-settings.ts';
+import { inProject, Problem, parseOptions, say } from '../terminal.ts';
+import { unitText } from './install-service.ts';
+
+const unit = '/etc/systemd/system/ryokan-witness.service';
+
+export async function witness(args: string[]): Promise<number> {
+  const { values, positionals } = parseOptions(
+    args,
+    {
+      data: { type: 'string', default: '/var/lib/ryokan-witness' },
+      fingerprint: { type: 'string' },
+      'join-token': { type: 'string' },
+      address: { type: 'string' },
+      name: { type: 'string' },
+      detach: { type: 'boolean' },
+      service: { type: 'boolean' },
+    },
+    true,
+  );
+  const [host, ...more] = positionals;
+  if (more.length > 0) throw new Problem('witness takes the address of one node', 2);
+  const paths = dataPaths(resolve(values.data));
+  const isMember = existsSync(join(paths.pki, 'cluster'));
+  if (!isMember && host === undefined)
+    throw new Problem("which cluster? 'pvecm qdevice setup' on one of its nodes prints the whole command", 2);
+  // It has no API, so port 0 is stored.
+  const stored = storedSettings(paths);
+  const settings = decideSettings(
+    { node: values.name, listen: values.address },
+    stored && { ...stored, port: undefined },
+  );
+  await ensurePackages(['etcd-server', 'openssl']);
+  await bundle([{ in: inProject('packages/server/src/bin/witness.ts'), out: 'witness' }], inProject('dist'));
+  for (const folder of [paths.root, paths.run, paths.log, paths.pki])
+    await ensureDir(folder, { mode: 0o700 });
+  await storeSettings(paths, { ...settings, port: 0 });
+
+  const program = [inProject('dist', 'witness.js'), '--data', paths.root];
+  if (!isMember && host !== undefined) {
+    const fingerprint = values.fingerprint === undefined ? [] : ['--fingerprint', values.fingerprint];
+    const token = values['join-token'] ?? (await askToken());
+    const code = await runToEnd([...program, '--join', host, ...fingerprint], token);
+    if (code !== 0) return code;
+  }
+  if (values.service) return installService(paths.root);
+  if (!values.detach) return runToEnd(program, '');
+  const log = openSync(join(paths.log, 'witness.log'), 'a', 0o640);
+  spawn(process.execPath, program, { detached: true, cwd: '/', stdio: ['ignore', log, log] }).unref();
+  say(`the witness runs; its log is ${join(paths.log, 'witness.log')}`);
+  return 0;
+}
+
+async function askToken(): Promise<string> {
+  const lines = createInterface({ input: process.stdin, output: process.stderr });
+  try {
+    return (await lines.question('Join token: ')).trim();
+  } finally {
+    lines.close();
+  }
+}
+
+async function installService(root: string): Promise<number> {
+  if (!existsSync('/run/systemd/system'))
+    throw new Problem('systemd does not run this machine; use --detach');
+  const template = readFileSync(inProject('packaging', 'ryokan-witness.service'), 'utf8');
+  await writeFileAtomic(unit, unitText(template, [inProject('ryokan'), 'witness', '--data', root]));
+  await run('systemctl', ['daemon-reload']);
+  await run('systemctl', ['enable', '--now', 'ryokan-witness.service']);
+  say(`wrote ${unit}: the witness runs, and starts with the machine`);
+  return 0;
+}
+
+/** Runs a program of dist/ with `input`; gives its exit code. */
+function runToEnd(command: readonly string[], input: string): Promise<number> {
+  const child = spawn(process.execPath, command, { stdio: ['pipe', 'inherit', 'inherit'] });
+  child.stdin.end(input);
+  const pass = (signal: NodeJS.Signals) => child.kill(signal);
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, pass);
+  return new Promise((resolve) => child.once('exit', (code) => resolve(code ?? 1)));
+}

@@ -1,0 +1,150 @@
+/** `./ryokan lab`: a cluster of several nodes on this machine, to try and to test what happens when parts of one fail. */
+import { existsSync, readdirSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { ensureSystemUsers } from '@ryokan/server/host/process/users.ts';
+import { build, bundle } from '../../../../scripts/build/build.ts';
+import { ensurePackages, readPackageList } from '../debian.ts';
+import { pathsOf } from '../node-settings.ts';
+import { checkDataFolder, checkNodeProgram } from '../preconditions.ts';
+import { inProject, note, Problem, parseOptions, say } from '../terminal.ts';
+import { LabCluster, type LabNode, usualCount } from './lab-cluster.ts';
+
+const defaultFolder = '/var/lib/ryokan-lab';
+const mostNodes = 15;
+/** Tells a lab's folder, which `down` deletes, from others. */
+const mark = 'lab';
+
+type Action = (lab: LabCluster, format: string) => Promise<void>;
+type NodeAction = (node: LabNode, lab: LabCluster) => Promise<void>;
+
+const actions: Readonly<Record<string, Action>> = { up, down, status };
+const nodeActions: Readonly<Record<string, NodeAction>> = { cut, heal, kill, start };
+
+export const labOptions = (args: readonly string[]) =>
+  parseOptions(
+    args,
+    {
+      data: { type: 'string' },
+      nodes: { type: 'string', default: String(usualCount) },
+      'output-format': { type: 'string', default: 'text' },
+    },
+    true,
+  );
+
+export async function lab(args: string[]): Promise<number> {
+  const { values, positionals } = labOptions(args);
+  const [word = '', name, ...more] = positionals;
+  const format = values['output-format'];
+  if (format !== 'text' && format !== 'json') throw new Problem('--output-format takes text or json', 2);
+  const count = Number(values.nodes);
+  if (!Number.isInteger(count) || count < 1 || count > mostNodes)
+    throw new Problem(`--nodes takes a number from 1 to ${mostNodes}`, 2);
+  const cluster = new LabCluster(resolve(values.data ?? defaultFolder), count);
+  const action = Object.hasOwn(actions, word) ? actions[word] : undefined;
+  const nodeAction = Object.hasOwn(nodeActions, word) ? nodeActions[word] : undefined;
+  if (!action && !nodeAction) {
+    const known = [...Object.keys(actions), ...Object.keys(nodeActions)].join(', ');
+    throw new Problem(`'lab' takes one of ${known}${word === '' ? '' : `, not '${word}'`}`, 2);
+  }
+  const node = cluster.nodes.find((one) => one.name === name);
+  if (action && name !== undefined)
+    throw new Problem(`'lab ${word}' takes no node: it is about the whole lab`, 2);
+  if (nodeAction && (!node || more.length > 0))
+    throw new Problem(`'lab ${word}' takes one node: ${cluster.nodes.map((one) => one.name).join(', ')}`, 2);
+  if (word !== 'up') demandLab(cluster.folder);
+  await action?.(cluster, format);
+  if (node) await nodeAction?.(node, cluster);
+  return 0;
+}
+
+function demandLab(folder: string): void {
+  if (!existsSync(join(folder, mark)))
+    throw new Problem(`there is no lab at ${folder}; './ryokan lab up' makes one`);
+}
+
+async function up(cluster: LabCluster, format: string): Promise<void> {
+  const { folder } = cluster;
+  if (existsSync(join(folder, mark)))
+    throw new Problem(`there is a lab at ${folder} already; './ryokan lab down' removes it`);
+  if (existsSync(folder) && readdirSync(folder).length > 0)
+    throw new Problem(`${folder} has other files in it; name an empty or new folder with --data`);
+  checkNodeProgram();
+  checkDataFolder(pathsOf(cluster.nodes[0]?.data));
+  const packages = ensurePackages(readPackageList(inProject('packaging', 'debian-packages.txt')));
+  const programs = ['lab-relay', 'lab-watchdog'];
+  await Promise.all([
+    packages,
+    build({ packages }),
+    bundle(
+      programs.map((name) => ({ in: inProject('packages/admin/src/lab', `${name}.ts`), out: name })),
+      inProject('dist', 'scripts'),
+    ),
+  ]);
+  // Once, before several nodes look for them at the same time.
+  await ensureSystemUsers();
+  await ensureDir(folder, { mode: 0o711 });
+  await writeFileAtomic(join(folder, mark), '');
+  try {
+    note(`starting ${cluster.nodes.map(({ name }) => name).join(', ')}`);
+    await cluster.start();
+    note('forming the cluster');
+    await cluster.join();
+  } catch (error) {
+    await cluster.remove();
+    throw error;
+  }
+  await status(cluster, format);
+}
+
+async function down(cluster: LabCluster): Promise<void> {
+  await cluster.remove();
+  say(`the lab at ${cluster.folder} is removed`);
+}
+
+async function status(cluster: LabCluster, format: string): Promise<void> {
+  const nodes = await Promise.all(
+    cluster.nodes.map(async (node) => ({
+      ...{ name: node.name, url: node.url, data: node.data, state: await node.state() },
+    })),
+  );
+  const { password } = cluster;
+  if (format === 'json') return say(JSON.stringify({ password, nodes }));
+  for (const { name, url, data, state } of nodes) say(`${name}  ${state.padEnd(7)}  ${url}  ${data}`);
+  say(`User: admin@pve, password: ${password ?? 'the one you have set'}`);
+}
+
+async function cut(node: LabNode): Promise<void> {
+  await demandOn(node);
+  await node.setCable('down');
+  say(`${node.name} is cut off from the others; './ryokan lab heal ${node.name}' connects it again`);
+}
+
+async function heal(node: LabNode): Promise<void> {
+  await demandOn(node);
+  await node.setCable('up');
+  say(`${node.name} is connected`);
+}
+
+async function kill(node: LabNode): Promise<void> {
+  await demandOn(node);
+  await node.cutPower();
+  say(`${node.name} has lost its power; './ryokan lab start ${node.name}' starts it again`);
+}
+
+async function start(node: LabNode, cluster: LabCluster): Promise<void> {
+  if ((await node.state()) !== 'off') throw new Problem(`${node.name} runs already`);
+  await cluster.startNetwork();
+  try {
+    await node.start();
+  } catch (error) {
+    await node.cutPower();
+    throw error;
+  }
+  say(`${node.name} runs`);
+}
+
+async function demandOn(node: LabNode): Promise<void> {
+  if ((await node.state()) === 'off')
+    throw new Problem(`${node.name} is off; './ryokan lab start ${node.name}' starts it`);
+}

@@ -1,0 +1,214 @@
+/** Proof that backups restore: boot tests, and what is known of the backups of each guest. */
+import { defineMethod } from '../../method.ts';
+import { Enum, Format, Node, StorageId, Texts, Type, Vmid } from '../../schema/types.ts';
+import { streamAddress } from '../storage/storage-streams.ts';
+
+const Optional = Type.Optional;
+
+export const backupBootTest = defineMethod({
+  id: 'backup.bootTest',
+  verb: 'POST',
+  path: '/nodes/{node}/vzdump/boot-test',
+  description:
+    'Boots a temporary guest without a network from a backup, and removes it afterwards. The test succeeds when the guest agent responds, or when everything that marker, screen-marker and script define has happened.',
+  params: Type.Object({
+    node: Node(),
+    volume: Type.String({ maxLength: 1024, description: 'Volume ID of the backup.' }),
+    'target-storage': Optional(
+      StorageId('Storage for the temporary disks. Default: the storage of the original disks.'),
+    ),
+    marker: Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: 256,
+        confidential: true,
+        description: 'Text on the serial console that indicates a successful boot, for example `login:`.',
+      }),
+    ),
+    'screen-marker': Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: 256,
+        confidential: true,
+        pattern: '.*\\S.*',
+        description:
+          'Text on the screen of the VM that indicates a successful boot. Letter case and spaces are ignored. Requires the package tesseract-ocr on the node.',
+      }),
+    ),
+    script: Optional(
+      Type.String({
+        maxLength: 4096,
+        description: 'Hook script that is called with `boot-test <vmid>` until it succeeds (root@pam only).',
+      }),
+    ),
+    timeout: Optional(
+      Type.Integer({
+        minimum: 10,
+        maximum: 86_400,
+        default: 600,
+        description: 'Timeout of the test in seconds.',
+      }),
+    ),
+  }),
+  returns: Type.String(),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  extension: true,
+  task: { type: 'vzboottest' },
+  cli: { command: 'vzdump boot-test', args: ['volume'] },
+});
+
+export const backupVerify = defineMethod({
+  id: 'backup.verify',
+  verb: 'POST',
+  path: '/nodes/{node}/vzdump/verify',
+  description: 'Reads a complete deduplicated backup and verifies its checksums.',
+  params: Type.Object({
+    node: Node(),
+    volume: Type.String({ maxLength: 1024, description: 'Volume ID of the backup.' }),
+  }),
+  returns: Type.String(),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  extension: true,
+  task: { type: 'vzverify' },
+  cli: { command: 'vzdump verify', args: ['volume'] },
+});
+
+export const backupUnpackDisk = defineMethod({
+  id: 'backup.unpackDisk',
+  verb: 'POST',
+  path: '/nodes/{node}/vzdump/unpack-disk',
+  description:
+    'Unpacks a disk of a VM archive into a temporary image in the data folder of the node, so that file-restore can read its files. The image is removed when it has not been used for 15 minutes.',
+  params: Type.Object({
+    node: Node(),
+    volume: Type.String({ maxLength: 1024, description: 'Volume ID of the backup.' }),
+    disk: Type.String({
+      pattern: '[\\w-]+',
+      maxLength: 64,
+      description: 'Name of the disk as listed by file-restore: drive-scsi0.',
+    }),
+  }),
+  returns: Type.String(),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  extension: true,
+  task: { type: 'vzunpack' },
+});
+
+export const backupCopy = defineMethod({
+  id: 'backup.copy',
+  verb: 'POST',
+  path: '/nodes/{node}/vzdump/copy',
+  description:
+    'Copies deduplicated backups to another storage: those that are newer than the last copy of their guest. Then older ones are removed there by the retention of that storage.',
+  params: Type.Object({
+    node: Node(),
+    storage: StorageId('Storage with the backups.'),
+    target: StorageId('Storage for the copies.'),
+    vmid: Optional(Vmid()),
+  }),
+  returns: Type.String(),
+  permission: { perm: '/storage/{storage}', privs: ['Datastore.Allocate'] },
+  proxyTo: 'node',
+  extension: true,
+  task: { type: 'vzcopy', id: 'storage' },
+  cli: { command: 'vzdump copy', args: ['storage', 'target'] },
+});
+
+export const backupFetch = defineMethod({
+  id: 'backup.fetch',
+  verb: 'POST',
+  path: '/nodes/{node}/storage/{storage}/fetch-backups',
+  description: 'Copies deduplicated backups from another node. Called by the nodes of a cluster.',
+  params: Type.Object({
+    node: Node(),
+    storage: StorageId('Storage for the copies.'),
+    from: StorageId('Storage of the other node.'),
+    vmids: Optional(Format('pve-vmid-list', { description: 'Copy only backups of these guests.' })),
+    ...streamAddress,
+  }),
+  returns: Type.String(),
+  permission: { user: 'root' },
+  proxyTo: 'node',
+  extension: true,
+  task: { type: 'vzcopy', id: 'storage' },
+});
+
+export const backupScreenshot = defineMethod({
+  id: 'backup.screenshot',
+  verb: 'GET',
+  path: '/nodes/{node}/vzdump/boot-test/{vmid}',
+  description: "The guest's screen at the end of its last boot test on this node.",
+  params: Type.Object({ node: Node(), vmid: Vmid() }),
+  returns: Type.Object({
+    screenshot: Optional(Type.String({ description: 'PNG, in base64. Containers have none.' })),
+  }),
+  permission: { perm: '/vms/{vmid}', privs: ['VM.Console'] },
+  proxyTo: 'node',
+  extension: true,
+});
+
+const fact = {
+  time: Type.Integer({ renderer: 'timestamp', description: 'Seconds since the epoch.' }),
+  volume: Optional(Type.String({ description: 'Volume ID of the backup.' })),
+  problem: Optional(Type.String({ description: 'Reason of the failure.' })),
+  texts: Texts(),
+};
+
+export const guestBackupStates = defineMethod({
+  id: 'cluster.backup-info.guests',
+  verb: 'GET',
+  path: '/cluster/backup-info/guests',
+  description: 'The last backup and the last boot test of each guest, and what is missing.',
+  params: Type.Object({}),
+  returns: Type.Array(
+    Type.Object({
+      vmid: Vmid(),
+      type: Enum(['qemu', 'lxc']),
+      node: Type.String(),
+      name: Optional(Type.String()),
+      'last-backup': Optional(Type.Object(fact)),
+      'last-test': Optional(
+        Type.Object({ ...fact, seconds: Optional(Type.Integer({ description: 'Time to boot.' })) }),
+      ),
+      findings: Type.Array(
+        Enum([
+          ...(['no-job', 'job-disabled', 'disks-excluded', 'no-backup', 'backup-failed'] as const),
+          ...(['never-tested', 'test-failed', 'same-disk'] as const),
+        ]),
+        { description: 'What is missing, the most important first.' },
+      ),
+    }),
+  ),
+  permission: { perm: '/', privs: ['Sys.Audit'] },
+  extension: true,
+});
+
+export const recoveryKeyCreate = defineMethod({
+  id: 'backup.recoveryKeyCreate',
+  verb: 'POST',
+  path: '/cluster/recovery-key',
+  description:
+    'Creates the key that decrypts the copies of the node configurations, which are stored next to the backups. The key is shown once and not stored. Older copies require the previous key.',
+  params: Type.Object({}),
+  returns: Type.Object({ key: Type.String({ description: 'Write it down, or print it.' }) }),
+  permission: { user: 'root' },
+  dryRun: 'documents',
+  extension: true,
+  cli: { command: 'vzdump recovery-key' },
+});
+
+export const recoveryKeyInfo = defineMethod({
+  id: 'backup.recoveryKey',
+  verb: 'GET',
+  path: '/cluster/recovery-key',
+  description: 'When the recovery key was created.',
+  params: Type.Object({}),
+  returns: Type.Object({
+    created: Optional(Type.Integer({ renderer: 'timestamp', description: 'Absent when there is none.' })),
+  }),
+  permission: { perm: '/', privs: ['Sys.Audit'] },
+  extension: true,
+});

@@ -1,0 +1,115 @@
+/** Backups of guests: single runs, what is in a backup, what retention removes. Jobs: backup-jobs.ts. */
+import { defineMethod } from '../../method.ts';
+import { backupOptions } from '../../schema/backup-options.ts';
+import { PropertyString } from '../../schema/property-string.ts';
+import { PruneBackups } from '../../schema/storage-options.ts';
+import { Enum, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
+
+const Optional = Type.Optional;
+const everybody = { user: 'all' } as const;
+
+export const backupRun = defineMethod({
+  id: 'backup.run',
+  verb: 'POST',
+  path: '/nodes/{node}/vzdump',
+  description: 'Backs up guests of the node, one at a time.',
+  params: Type.Object({
+    ...backupOptions,
+    node: Node(),
+    'job-id': Optional(
+      Type.String({
+        pattern: '\\S+',
+        maxLength: 50,
+        description: 'ID of the backup job that starts this run.',
+      }),
+    ),
+    stop: Optional(Type.Boolean({ default: false, description: 'Stop running backups of this node.' })),
+    stdout: Optional(Type.Boolean({ description: 'Write to standard output. Not supported.' })),
+  }),
+  returns: Type.String(),
+  permission: everybody,
+  proxyTo: 'node',
+  task: { type: 'vzdump', id: 'vmid' },
+  cli: { command: 'vzdump', args: ['vmid'] },
+});
+
+export const backupDefaults = defineMethod({
+  id: 'backup.defaults',
+  verb: 'GET',
+  path: '/nodes/{node}/vzdump/defaults',
+  description: 'Default options of backups.',
+  params: Type.Object({ node: Node(), storage: Optional(StorageId()) }),
+  returns: Type.Object({
+    mode: Optional(Type.String()),
+    compress: Optional(Type.String()),
+    storage: Optional(Type.String()),
+    'prune-backups': Optional(Type.String()),
+    'notes-template': Optional(Type.String()),
+    bwlimit: Optional(Type.Integer()),
+    ionice: Optional(Type.Integer()),
+    lockwait: Optional(Type.Integer()),
+    stopwait: Optional(Type.Integer()),
+    zstd: Optional(Type.Integer()),
+  }),
+  permission: everybody,
+  proxyTo: 'node',
+});
+
+export const backupConfig = defineMethod({
+  id: 'backup.extractConfig',
+  verb: 'GET',
+  path: '/nodes/{node}/vzdump/extractconfig',
+  description: 'Configuration of the guest in a backup.',
+  params: Type.Object({ node: Node(), volume: Type.String({ description: 'Volume ID of the backup.' }) }),
+  returns: Type.String(),
+  permission: everybody,
+  proxyTo: 'node',
+  cli: { command: 'pvesm extractconfig', args: ['volume'] },
+});
+
+const pruned = {
+  node: Node(),
+  storage: StorageId(),
+  'prune-backups': Optional(
+    PropertyString(PruneBackups, {
+      description: 'Retention to use instead of the retention of the storage.',
+    }),
+  ),
+  type: Optional(Enum(['qemu', 'lxc'], { description: 'Only backups of this type of guest.' })),
+  vmid: Optional(Vmid()),
+};
+
+export const prunePreview = defineMethod({
+  id: 'backup.prunePreview',
+  verb: 'GET',
+  path: '/nodes/{node}/storage/{storage}/prunebackups',
+  description: 'Shows which backups the retention settings would keep and remove, without removing them.',
+  params: Type.Object(pruned),
+  returns: Type.Array(
+    Type.Object({
+      volid: Type.String(),
+      ctime: Type.Integer({ renderer: 'timestamp', description: 'Seconds since the epoch.' }),
+      mark: Enum(['keep', 'remove', 'protected', 'renamed']),
+      type: Type.String(),
+      vmid: Optional(Type.Integer()),
+    }),
+  ),
+  permission: {
+    perm: '/storage/{storage}',
+    privs: ['Datastore.Audit', 'Datastore.AllocateSpace'],
+    any: true,
+  },
+  proxyTo: 'node',
+});
+
+export const pruneBackups = defineMethod({
+  id: 'backup.prune',
+  verb: 'DELETE',
+  path: '/nodes/{node}/storage/{storage}/prunebackups',
+  description: 'Removes the backups that the retention settings do not keep.',
+  params: Type.Object(pruned),
+  returns: Type.String(),
+  permission: everybody,
+  proxyTo: 'node',
+  task: { type: 'prunebackups', id: 'storage' },
+});

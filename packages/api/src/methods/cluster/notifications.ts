@@ -1,0 +1,239 @@
+/** Who is told of events: targets (email), and matchers that choose the targets of an event. */
+import { defineMethod } from '../../method.ts';
+import { Bit, Digest, Enum, Format, Null, type TObject, Type } from '../../schema/types.ts';
+
+const Optional = Type.Optional;
+const place = '/mapping/notifications';
+const audits = { perm: place, privs: ['Mapping.Audit', 'Mapping.Modify'], any: true } as const;
+const uses = { perm: place, privs: ['Mapping.Audit', 'Mapping.Modify', 'Mapping.Use'], any: true } as const;
+const modifies = { perm: place, privs: ['Mapping.Modify'] } as const;
+/** Who names a server lets the node connect to it. */
+const connects = {
+  and: [
+    modifies,
+    {
+      or: [
+        { perm: '/', privs: ['Sys.Audit', 'Sys.Modify'] },
+        { perm: '/', privs: ['Sys.AccessNetwork'] },
+      ],
+    },
+  ],
+} as const;
+
+const name = () => Format('pve-configid', { maxLength: 64, description: 'Name of the target or matcher.' });
+const common = {
+  comment: Optional(Type.String({ maxLength: 1024, description: 'Comment.' })),
+  disable: Optional(Type.Boolean({ default: false, description: 'Disable the entry.' })),
+};
+const recipients = {
+  mailto: Optional(
+    Type.Array(Format('email-or-username', { maxLength: 256 }), { description: 'Email addresses.' }),
+  ),
+  'mailto-user': Optional(
+    Type.Array(Format('pve-userid', { maxLength: 256 }), {
+      description: 'Users whose email addresses are used.',
+    }),
+  ),
+  author: Optional(Type.String({ maxLength: 256, description: 'From name of the emails.' })),
+};
+const fromAddress = Type.String({
+  maxLength: 256,
+  pattern: '[^\\s<>]+',
+  description: 'From address of the emails.',
+});
+
+const sendmailOptions = { ...recipients, 'from-address': Optional(fromAddress) };
+const server = () => Format('pve-storage-server', { description: 'Mail server: name or IP address.' });
+const smtpOptions = {
+  ...recipients,
+  'from-address': Optional(fromAddress),
+  server: Optional(server()),
+  port: Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: 65_535,
+      description: 'Port. Default: 465, 587 or 25, depending on the mode.',
+    }),
+  ),
+  mode: Optional(
+    Enum(['insecure', 'starttls', 'tls'], { default: 'tls', description: 'Encryption of the connection.' }),
+  ),
+  username: Optional(Type.String({ maxLength: 256, description: 'User name on the mail server.' })),
+  password: Optional(
+    Type.String({
+      secret: true,
+      maxLength: 512,
+      description: 'Password on the mail server. Stored separately.',
+    }),
+  ),
+};
+
+const texts = (description: string) =>
+  Optional(Type.Array(Type.String({ maxLength: 1024 }), { description }));
+const matcherOptions = {
+  target: Optional(Type.Array(name(), { description: 'Targets that are notified.' })),
+  mode: Optional(
+    Enum(['all', 'any'], { default: 'all', description: 'Whether all rules have to match, or any of them.' }),
+  ),
+  'invert-match': Optional(Type.Boolean({ description: 'Invert the result of the rules.' })),
+  'match-severity': texts('Comma-separated severities: info, notice, warning, error, unknown.'),
+  'match-field': texts('`exact:type=vzdump,replication` or `regex:hostname=^pve`.'),
+  'match-calendar': texts('Times: mon..fri 9-17.'),
+};
+
+const origin = { origin: Enum(['user-created', 'builtin', 'modified-builtin']) };
+
+/** Answers have 0 and 1 where parameters have true and false. */
+const row = { name: Type.String(), comment: Optional(Type.String()), disable: Optional(Bit()) };
+const answer = { additionalProperties: true };
+
+function methodsOf<Create extends TObject, Update extends TObject>(
+  kind: 'sendmail' | 'smtp' | 'matcher',
+  what: string,
+  create: Create,
+  update: Update,
+) {
+  const isMatcher = kind === 'matcher';
+  const path = isMatcher ? '/cluster/notifications/matchers' : `/cluster/notifications/endpoints/${kind}`;
+  const id = (verb: string) => `cluster.notifications.${kind}.${verb}`;
+  const changes = isMatcher ? modifies : connects;
+  return {
+    list: defineMethod({
+      id: id('list'),
+      verb: 'GET',
+      path,
+      description: `Lists the ${what}s.`,
+      params: Type.Object({}),
+      returns: Type.Array(Type.Object({ ...row, ...origin }, answer)),
+      permission: isMatcher ? uses : audits,
+    }),
+    get: defineMethod({
+      id: id('get'),
+      verb: 'GET',
+      path: `${path}/{name}`,
+      description: `Configuration of a ${what}.`,
+      params: Type.Object({ name: name() }),
+      returns: Type.Object({ ...row, digest: Optional(Type.String()) }, answer),
+      permission: audits,
+    }),
+    create: defineMethod({
+      id: id('create'),
+      verb: 'POST',
+      path,
+      dryRun: 'documents',
+      description: `Creates a ${what}.`,
+      params: create,
+      returns: Null(),
+      permission: changes,
+    }),
+    update: defineMethod({
+      id: id('update'),
+      verb: 'PUT',
+      path: `${path}/{name}`,
+      dryRun: 'documents',
+      description: `Changes a ${what}.`,
+      params: update,
+      returns: Null(),
+      permission: changes,
+    }),
+    remove: defineMethod({
+      id: id('delete'),
+      verb: 'DELETE',
+      path: `${path}/{name}`,
+      dryRun: 'documents',
+      description: `Removes a ${what}. If it is built in, its defaults are restored.`,
+      params: Type.Object({ name: name() }),
+      returns: Null(),
+      permission: modifies,
+    }),
+  };
+}
+
+const base = { name: name(), ...common };
+const change = {
+  delete: Optional(
+    Type.Array(Format('pve-configid', { maxLength: 64 }), { description: 'Options to reset.' }),
+  ),
+  digest: Optional(Digest()),
+};
+
+export const sendmailTargets = methodsOf(
+  'sendmail',
+  'sendmail target',
+  Type.Object({ ...base, ...sendmailOptions }),
+  Type.Object({ ...base, ...sendmailOptions, ...change }),
+);
+export const smtpTargets = methodsOf(
+  'smtp',
+  'mail server target',
+  Type.Object({ ...base, ...smtpOptions, server: server(), 'from-address': fromAddress }),
+  Type.Object({ ...base, ...smtpOptions, ...change }),
+);
+export const matchers = methodsOf(
+  'matcher',
+  'matcher',
+  Type.Object({ ...base, ...matcherOptions }),
+  Type.Object({ ...base, ...matcherOptions, ...change }),
+);
+
+export const notificationIndex = defineMethod({
+  id: 'cluster.notifications.index',
+  verb: 'GET',
+  path: '/cluster/notifications',
+  description: 'Directory of notifications.',
+  params: Type.Object({}),
+  returns: Type.Array(Type.Object({ name: Type.String() })),
+  permission: { user: 'all' },
+});
+
+export const endpointIndex = defineMethod({
+  id: 'cluster.notifications.endpoints',
+  verb: 'GET',
+  path: '/cluster/notifications/endpoints',
+  description: 'Lists the types of targets.',
+  params: Type.Object({}),
+  returns: Type.Array(Type.Object({ name: Type.String() })),
+  permission: { user: 'all' },
+});
+
+export const notificationTargets = defineMethod({
+  id: 'cluster.notifications.targets',
+  verb: 'GET',
+  path: '/cluster/notifications/targets',
+  description: 'Lists all targets.',
+  params: Type.Object({}),
+  returns: Type.Array(Type.Object({ ...row, ...origin, type: Enum(['sendmail', 'smtp']) })),
+  permission: uses,
+});
+
+export const notificationTest = defineMethod({
+  id: 'cluster.notifications.test',
+  verb: 'POST',
+  path: '/cluster/notifications/targets/{name}/test',
+  description: 'Sends a test notification to a target, also to a disabled one.',
+  params: Type.Object({ name: name() }),
+  returns: Null(),
+  permission: uses,
+});
+
+export const matcherFields = defineMethod({
+  id: 'cluster.notifications.fields',
+  verb: 'GET',
+  path: '/cluster/notifications/matcher-fields',
+  description: 'Event fields that matchers can use.',
+  params: Type.Object({}),
+  returns: Type.Array(Type.Object({ name: Type.String() })),
+  permission: audits,
+});
+
+export const matcherFieldValues = defineMethod({
+  id: 'cluster.notifications.fieldValues',
+  verb: 'GET',
+  path: '/cluster/notifications/matcher-field-values',
+  description: 'Known values of these fields.',
+  params: Type.Object({}),
+  returns: Type.Array(
+    Type.Object({ field: Type.String(), value: Type.String(), comment: Optional(Type.String()) }),
+  ),
+  permission: audits,
+});

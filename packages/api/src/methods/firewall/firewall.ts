@@ -1,0 +1,221 @@
+/** The firewall of the datacenter, of nodes and of guests. */
+import { defineMethod } from '../../method.ts';
+import {
+  groupName,
+  guestSwitches,
+  logLevel,
+  nodeSwitches,
+  nodeTexts,
+  policy,
+} from '../../schema/firewall.ts';
+import { Bit, Enum, Node, Null, Texts, type TProperties, Type, Vmid } from '../../schema/types.ts';
+import {
+  aliasMethods,
+  below,
+  digest,
+  index,
+  type Level,
+  logMethod,
+  optionMethods,
+  references,
+  ruleMethods,
+  setMethods,
+  switches,
+} from './firewall-parts.ts';
+
+const Optional = Type.Optional;
+
+const guestLevel = <const T extends 'qemu' | 'lxc'>(type: T) =>
+  ({
+    id: `${type}.firewall`,
+    base: `/nodes/{node}/${type}/{vmid}/firewall`,
+    params: { node: Node(), vmid: Vmid() },
+    read: { perm: '/vms/{vmid}', privs: ['VM.Audit'] },
+    write: { perm: '/vms/{vmid}', privs: ['VM.Config.Network'] },
+    proxyTo: 'node',
+  }) as const satisfies Level<TProperties>;
+
+const guestSwitch = switches(guestSwitches);
+const guestTexts = {
+  policy_in: policy('Default inbound policy. Default: DROP.'),
+  policy_out: policy('Default outbound policy. Default: ACCEPT.'),
+  log_level_in: logLevel('Log level for packets that the default inbound policy drops or rejects.'),
+  log_level_out: logLevel('Log level for packets that the default outbound policy drops or rejects.'),
+};
+
+function guestMethods<const T extends 'qemu' | 'lxc'>(type: T) {
+  const level = guestLevel(type);
+  return {
+    index: index(level),
+    rules: ruleMethods(below(level, 'rules'), 'a guest'),
+    aliases: aliasMethods(level),
+    ipset: setMethods(level),
+    refs: references(level),
+    options: optionMethods(
+      level,
+      { ...guestSwitch.shown, ...guestTexts },
+      { ...guestSwitch.settable, ...guestTexts },
+    ),
+    log: logMethod(level, { perm: '/vms/{vmid}', privs: ['VM.Console'] }),
+    status: defineMethod({
+      id: `${type}.firewall.status`,
+      verb: 'GET',
+      path: `/nodes/{node}/${type}/{vmid}/firewall/status`,
+      description: 'Whether the firewall is active for a guest, with the problems found.',
+      params: Type.Object(level.params),
+      returns: Type.Object({
+        datacenter: Bit('The firewall is enabled for the datacenter.'),
+        guest: Bit('The firewall is enabled for the guest.'),
+        cards: Type.Array(Type.String(), {
+          description: 'Network devices of the running guest to which rules apply, for example net0.',
+        }),
+        problems: Type.Array(Type.String(), {
+          description: 'Skipped rules with the reason, and errors from loading the rules.',
+        }),
+        notes: Type.Array(Type.String(), {
+          description: 'Firewall features that the kernel of this node does not support.',
+        }),
+        texts: Texts(),
+      }),
+      permission: level.read,
+      proxyTo: 'node',
+      extension: true,
+    }),
+  };
+}
+
+export const guestFirewall = guestMethods('qemu');
+export const containerFirewall = guestMethods('lxc');
+
+const nodeLevel = {
+  id: 'nodes.firewall',
+  base: '/nodes/{node}/firewall',
+  params: { node: Node() },
+  read: { perm: '/nodes/{node}', privs: ['Sys.Audit'] },
+  write: { perm: '/nodes/{node}', privs: ['Sys.Modify'] },
+  proxyTo: 'node',
+} as const satisfies Level<TProperties>;
+
+const nodeSwitch = switches(nodeSwitches);
+
+export const nodeFirewall = {
+  index: index(nodeLevel),
+  options: optionMethods(
+    nodeLevel,
+    { ...nodeSwitch.shown, ...nodeTexts },
+    { ...nodeSwitch.settable, ...nodeTexts },
+  ),
+  rules: ruleMethods(below(nodeLevel, 'rules'), 'a node'),
+  log: logMethod(nodeLevel, { perm: '/nodes/{node}', privs: ['Sys.Syslog'] }),
+  keep: defineMethod({
+    id: 'nodes.firewall.keep',
+    verb: 'PUT',
+    path: '/nodes/{node}/firewall/pending-change',
+    description:
+      'Keeps changes of the firewall rules of the datacenter and the node that were made in the Web UI. They are reverted after 30 seconds unless this is called over a connection that is newer than the change.',
+    params: Type.Object({ node: Node() }),
+    returns: Null(),
+    permission: nodeLevel.write,
+    proxyTo: 'node',
+    extension: true,
+  }),
+};
+
+const clusterLevel = {
+  id: 'cluster.firewall',
+  base: '/cluster/firewall',
+  params: {},
+  read: { perm: '/', privs: ['Sys.Audit'] },
+  write: { perm: '/', privs: ['Sys.Modify'] },
+} as const satisfies Level<TProperties>;
+
+const groupLevel = {
+  ...below(clusterLevel, 'groups'),
+  id: 'cluster.firewall.group.rules',
+  base: '/cluster/firewall/groups/{group}',
+  params: { group: groupName() },
+} as const satisfies Level<TProperties>;
+
+const clusterTexts = {
+  enable: Optional(
+    Type.Integer({
+      minimum: 0,
+      description: 'Enables the firewall for the datacenter. Default: 0 (disabled).',
+    }),
+  ),
+  log_ratelimit: Optional(
+    Type.String({ description: 'Rate limit for log messages, for example enable=1,rate=1/second,burst=5.' }),
+  ),
+  policy_in: policy('Default inbound policy of nodes. Default: DROP.'),
+  policy_out: policy('Default outbound policy of nodes. Default: ACCEPT.'),
+  policy_forward: Optional(
+    Enum(['ACCEPT', 'DROP'], { description: 'Default policy for forwarded packets. Default: ACCEPT.' }),
+  ),
+};
+const clusterSwitch = switches({
+  ebtables: 'Enable rules on the Ethernet layer, which filter spoofed ARP and MAC addresses. Default: on.',
+});
+
+export const clusterFirewall = {
+  index: index(clusterLevel),
+  options: optionMethods(
+    clusterLevel,
+    { ...clusterSwitch.shown, ...clusterTexts },
+    { ...clusterSwitch.settable, ...clusterTexts },
+  ),
+  rules: ruleMethods(below(clusterLevel, 'rules'), 'the datacenter'),
+  aliases: aliasMethods(clusterLevel),
+  ipset: setMethods(clusterLevel),
+  refs: references(clusterLevel),
+  groups: {
+    list: defineMethod({
+      id: 'cluster.firewall.groups.list',
+      verb: 'GET',
+      path: '/cluster/firewall/groups',
+      description: 'Lists the security groups.',
+      params: Type.Object({}),
+      returns: Type.Array(
+        Type.Object({ group: Type.String(), comment: Optional(Type.String()), digest: Type.String() }),
+      ),
+      permission: { user: 'all' },
+    }),
+    create: defineMethod({
+      id: 'cluster.firewall.groups.create',
+      verb: 'POST',
+      dryRun: 'documents',
+      path: '/cluster/firewall/groups',
+      description:
+        "Creates a security group. With 'rename', renames an existing group or changes its comment.",
+      params: Type.Object({
+        group: groupName(),
+        comment: Optional(Type.String({ description: 'Comment.' })),
+        rename: Optional(
+          groupName("Existing group to rename to 'group'. With the same name, only the comment changes."),
+        ),
+        digest,
+      }),
+      returns: Null(),
+      permission: clusterLevel.write,
+    }),
+    remove: defineMethod({
+      id: 'cluster.firewall.groups.delete',
+      verb: 'DELETE',
+      dryRun: 'documents',
+      path: '/cluster/firewall/groups/{group}',
+      description: 'Removes an empty security group.',
+      params: Type.Object({ group: groupName() }),
+      returns: Null(),
+      permission: clusterLevel.write,
+    }),
+    rules: ruleMethods(groupLevel, 'a security group'),
+  },
+  macros: defineMethod({
+    id: 'cluster.firewall.macros',
+    verb: 'GET',
+    path: '/cluster/firewall/macros',
+    description: 'Lists the macros: predefined services for rules.',
+    params: Type.Object({}),
+    returns: Type.Array(Type.Object({ macro: Type.String(), descr: Type.String() })),
+    permission: { user: 'all' },
+  }),
+};

@@ -1,0 +1,26 @@
+/** What speaks against a node that a guest could move to. */
+import { Enum, Type } from '../../schema/types.ts';
+
+/** Rules of high availability. */
+export const MoveRules = {
+  'blocking-ha-resources': Type.Optional(
+    Type.Array(Type.Object({ sid: Type.String(), cause: Enum(['node-affinity', 'resource-affinity']) })),
+  ),
+};
+
+const Names = Type.Optional(Type.Array(Type.String()));
+
+export const MoveObstacles = {
+  ...MoveRules,
+  ...{ unavailable_storages: Names, unavailable_bridges: Names },
+  'unavailable-resources': Type.Optional(
+    Type.Array(
+      Type.String({ description: 'Device whose mapping the node does not have, such as hostpci0.' }),
+    ),
+  ),
+  missing_cpu_flags: Type.Optional(
+    Type.Array(
+      Type.String({ description: 'CPU feature that the running guest uses and the node does not have.' }),
+    ),
+  ),
+};

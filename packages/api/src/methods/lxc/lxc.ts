@@ -1,0 +1,328 @@
+/** Containers: life cycle, configuration. */
+import { defineMethod } from '../../method.ts';
+import { lxcConfigFields, lxcCreateFields, lxcUpdateFields, lxcVolumeKeys } from '../../schema/lxc-config.ts';
+import {
+  Bit,
+  Bytes,
+  Digest,
+  Enum,
+  Format,
+  Node,
+  Null,
+  Subdirs,
+  Texts,
+  Type,
+  Vmid,
+} from '../../schema/types.ts';
+import { PendingRows, pendingColumns } from '../guests/pending-rows.ts';
+
+const Optional = Type.Optional;
+const guest = { node: Node(), vmid: Vmid() };
+const guestOnly = Type.Object(guest);
+const base = '/nodes/{node}/lxc/{vmid}';
+const audit = { perm: '/vms/{vmid}', privs: ['VM.Audit'] } as const;
+const power = { perm: '/vms/{vmid}', privs: ['VM.PowerMgmt'] } as const;
+const skiplock = Optional(Type.Boolean({ description: 'Ignore the lock of the container (root@pam only).' }));
+const withoutQuorum = Optional(
+  Type.Boolean({
+    default: false,
+    description:
+      'Start the container without a quorum. First make sure that it is not running on another node, because two running copies destroy its disks.',
+  }),
+);
+
+const status = {
+  vmid: Type.Integer(),
+  type: Enum(['lxc']),
+  name: Optional(Type.String()),
+  status: Enum(['stopped', 'running']),
+  lock: Optional(Type.String()),
+  tags: Optional(Type.String()),
+  template: Optional(Bit()),
+  frozen: Optional(Bit('Present if the container is suspended.')),
+  pid: Optional(Type.Integer({ description: 'Process ID of the init process on the node.' })),
+  uptime: Optional(Type.Integer()),
+  cpu: Optional(Type.Number()),
+  cpus: Optional(Type.Number()),
+  mem: Optional(Bytes()),
+  maxmem: Optional(Bytes()),
+  swap: Optional(Bytes()),
+  maxswap: Optional(Bytes()),
+  disk: Optional(Bytes()),
+  maxdisk: Optional(Bytes()),
+  diskread: Optional(Bytes()),
+  diskwrite: Optional(Bytes()),
+  netin: Optional(Bytes()),
+  netout: Optional(Bytes()),
+  error: Optional(Type.String({ description: 'Why the configuration cannot be read.' })),
+  warning: Optional(Type.String({ description: 'Why the container stopped unexpectedly, and what to do.' })),
+  texts: Texts(),
+};
+
+export const lxcList = defineMethod({
+  id: 'lxc.list',
+  verb: 'GET',
+  path: '/nodes/{node}/lxc',
+  description: 'Containers of the node.',
+  params: Type.Object({ node: Node() }),
+  returns: Type.Array(Type.Object(status)),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  cli: { command: 'pct list', columns: ['vmid', 'status', 'lock', 'name'] },
+});
+
+export const lxcCreate = defineMethod({
+  id: 'lxc.create',
+  verb: 'POST',
+  path: '/nodes/{node}/lxc',
+  description: 'Creates a container from a template.',
+  params: Type.Object({ ...guest, ...lxcCreateFields, ...lxcConfigFields }),
+  returns: Type.String(),
+  // What a caller needs depends on the pool and on each option given; the handler checks it.
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  task: { type: 'vzcreate', id: 'vmid', when: { param: 'restore', type: 'vzrestore' } },
+  assigns: 'vmid',
+  cli: { command: 'pct create', args: ['vmid', 'ostemplate'] },
+});
+
+export const lxcIndex = defineMethod({
+  id: 'lxc.index',
+  verb: 'GET',
+  path: base,
+  description: 'Directory of a container.',
+  params: guestOnly,
+  returns: Subdirs(),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+});
+
+export const lxcDestroy = defineMethod({
+  id: 'lxc.destroy',
+  verb: 'DELETE',
+  path: base,
+  description: 'Destroys a container and all its volumes.',
+  params: Type.Object({
+    ...guest,
+    force: Optional(
+      Type.Boolean({ default: false, description: 'Stop the container first if it is running.' }),
+    ),
+    purge: Optional(
+      Type.Boolean({
+        default: false,
+        description: 'Also remove it from backup jobs, replication, HA and permissions.',
+      }),
+    ),
+    'destroy-unreferenced-disks': Optional(
+      Type.Boolean({
+        description: 'Also remove volumes of the container that its configuration does not refer to.',
+      }),
+    ),
+  }),
+  returns: Type.String(),
+  permission: { perm: '/vms/{vmid}', privs: ['VM.Allocate'] },
+  proxyTo: 'node',
+  task: { type: 'vzdestroy', id: 'vmid' },
+  cli: { command: 'pct destroy', args: ['vmid'] },
+});
+
+export const lxcConfigGet = defineMethod({
+  id: 'lxc.config.get',
+  verb: 'GET',
+  path: `${base}/config`,
+  description: 'Returns the configuration, including pending changes unless `current` is set.',
+  params: Type.Object({
+    ...guest,
+    current: Optional(Type.Boolean({ default: false, description: 'Without pending changes.' })),
+    snapshot: Optional(
+      Format('pve-configid', { maxLength: 40, description: 'Configuration of this snapshot.' }),
+    ),
+  }),
+  returns: Type.Object({ digest: Type.String() }, { additionalProperties: true }),
+  permission: audit,
+  proxyTo: 'node',
+  cli: { command: 'pct config', args: ['vmid'] },
+});
+
+export const lxcConfigSet = defineMethod({
+  id: 'lxc.config.set',
+  verb: 'PUT',
+  path: `${base}/config`,
+  description: 'Changes the configuration synchronously.',
+  params: Type.Object({ ...guest, ...lxcUpdateFields, ...lxcConfigFields }),
+  returns: Null(),
+  permission: {
+    perm: '/vms/{vmid}',
+    any: true,
+    privs: ['VM.Config.Disk', 'VM.Config.CPU', 'VM.Config.Memory', 'VM.Config.Network', 'VM.Config.Options'],
+  },
+  proxyTo: 'node',
+  cli: { command: 'pct set', args: ['vmid'] },
+});
+
+export const lxcPending = defineMethod({
+  id: 'lxc.pending',
+  verb: 'GET',
+  path: `${base}/pending`,
+  description: 'Lists all options with their current value and the pending value for the next start.',
+  params: guestOnly,
+  returns: PendingRows,
+  permission: audit,
+  proxyTo: 'node',
+  cli: { command: 'pct pending', args: ['vmid'], columns: pendingColumns },
+});
+
+export const lxcResize = defineMethod({
+  id: 'lxc.resize',
+  verb: 'PUT',
+  path: `${base}/resize`,
+  description: 'Enlarges a volume and its file system. The container can be running.',
+  params: Type.Object({
+    ...guest,
+    disk: Enum(lxcVolumeKeys, { description: 'rootfs or mp0, mp1, …' }),
+    size: Type.String({
+      pattern: '\\+?\\d+(\\.\\d+)?[KMGT]?',
+      description: 'New size, or the increase with a leading +.',
+    }),
+    digest: Optional(Digest()),
+  }),
+  returns: Type.String(),
+  permission: { perm: '/vms/{vmid}', privs: ['VM.Config.Disk'] },
+  proxyTo: 'node',
+  task: { type: 'resize', id: 'vmid' },
+  cli: { command: 'pct resize', args: ['vmid', 'disk', 'size'] },
+});
+
+export const lxcFeature = defineMethod({
+  id: 'lxc.feature',
+  verb: 'GET',
+  path: `${base}/feature`,
+  description: 'Returns whether the storages of all volumes support a feature.',
+  params: Type.Object({
+    ...guest,
+    feature: Enum(['snapshot', 'clone', 'copy']),
+    snapname: Optional(Format('pve-configid', { maxLength: 40, description: 'Name of the snapshot.' })),
+  }),
+  returns: Type.Object({
+    hasFeature: Bit(),
+    reason: Optional(Type.String({ description: 'Why the feature is not available, and what to do.' })),
+    texts: Texts(),
+  }),
+  permission: audit,
+  proxyTo: 'node',
+});
+
+export const lxcStatusIndex = defineMethod({
+  id: 'lxc.status.index',
+  verb: 'GET',
+  path: `${base}/status`,
+  description: 'Directory of status operations.',
+  params: guestOnly,
+  returns: Subdirs(),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+});
+
+export const lxcStatusCurrent = defineMethod({
+  id: 'lxc.status.current',
+  verb: 'GET',
+  path: `${base}/status/current`,
+  description: 'Current status and resource usage of the container.',
+  params: guestOnly,
+  returns: Type.Object({
+    ...status,
+    ha: Type.Object({ managed: Bit(), state: Optional(Type.String()), group: Optional(Type.String()) }),
+  }),
+  permission: audit,
+  proxyTo: 'node',
+  cli: { command: 'pct status', args: ['vmid'] },
+});
+
+const action = <const T extends string>(name: string, type: T, description: string) =>
+  ({
+    id: `lxc.${name}`,
+    verb: 'POST',
+    path: `${base}/status/${name}`,
+    description,
+    returns: Type.String(),
+    permission: power,
+    proxyTo: 'node',
+    task: { type, id: 'vmid' },
+    cli: { command: `pct ${name}`, args: ['vmid'] },
+  }) as const;
+
+export const lxcStart = defineMethod({
+  ...action('start', 'vzstart', 'Starts the container.'),
+  params: Type.Object({
+    ...guest,
+    skiplock,
+    debug: Optional(Type.Boolean({ default: false, description: 'Write a more detailed log.' })),
+    'without-quorum': withoutQuorum,
+  }),
+});
+
+export const lxcStop = defineMethod({
+  ...action('stop', 'vzstop', 'Stops the container immediately by killing all of its processes.'),
+  params: Type.Object({
+    ...guest,
+    skiplock,
+    'overrule-shutdown': Optional(
+      Type.Boolean({ default: false, description: 'Abort running shutdown tasks of this container first.' }),
+    ),
+  }),
+});
+
+export const lxcShutdown = defineMethod({
+  ...action('shutdown', 'vzshutdown', 'Shuts down the container by sending a request to its init process.'),
+  params: Type.Object({
+    ...guest,
+    timeout: Optional(Type.Integer({ minimum: 0, default: 60, description: 'Seconds to wait.' })),
+    forceStop: Optional(
+      Type.Boolean({ default: false, description: 'Stop the container if it does not shut down in time.' }),
+    ),
+  }),
+});
+
+export const lxcReboot = defineMethod({
+  ...action('reboot', 'vzreboot', 'Shuts down the container and starts it again with pending changes.'),
+  params: Type.Object({
+    ...guest,
+    timeout: Optional(Type.Integer({ minimum: 0, description: 'Seconds to wait.' })),
+  }),
+});
+
+export const lxcSuspend = defineMethod({
+  ...action('suspend', 'vzsuspend', 'Suspends all processes of the container. Its memory is kept.'),
+  params: guestOnly,
+});
+
+export const lxcResume = defineMethod({
+  ...action('resume', 'vzresume', 'Resumes a suspended container.'),
+  params: guestOnly,
+});
+
+export const lxcInterfaces = defineMethod({
+  id: 'lxc.interfaces',
+  verb: 'GET',
+  path: `${base}/interfaces`,
+  description: 'Network interfaces of the running container with their addresses.',
+  params: guestOnly,
+  returns: Type.Array(
+    Type.Object({
+      name: Type.String(),
+      hwaddr: Type.String(),
+      'hardware-address': Type.String(),
+      inet: Optional(Type.String({ description: 'First IPv4 address with its prefix.' })),
+      inet6: Optional(Type.String({ description: 'First IPv6 address with its prefix.' })),
+      'ip-addresses': Type.Array(
+        Type.Object({
+          'ip-address': Type.String(),
+          'ip-address-type': Enum(['inet', 'inet6']),
+          prefix: Type.Integer(),
+        }),
+      ),
+    }),
+  ),
+  permission: audit,
+  proxyTo: 'node',
+});

@@ -1,0 +1,163 @@
+/** QEMU guests that move to another node of the cluster. */
+import { defineMethod } from '../../method.ts';
+import { Bytes, Enum, Format, Node, Null, Type, Vmid } from '../../schema/types.ts';
+import { MoveObstacles } from '../guests/move-rules.ts';
+
+const Optional = Type.Optional;
+const guest = { node: Node(), vmid: Vmid() };
+const permission = { perm: '/vms/{vmid}', privs: ['VM.Migrate'] } as const;
+const path = '/nodes/{node}/qemu/{vmid}/migrate';
+
+export const qemuMigratePrecondition = defineMethod({
+  id: 'qemu.migrate.check',
+  verb: 'GET',
+  path,
+  description: 'Reports the requirements for migrating a virtual machine, and the possible target nodes.',
+  params: Type.Object({
+    ...guest,
+    target: Optional(Format('pve-node', { description: 'Check only this node.' })),
+  }),
+  returns: Type.Object({
+    running: Type.Boolean(),
+    allowed_nodes: Type.Array(Type.String()),
+    not_allowed_nodes: Type.Record(Type.String(), Type.Object(MoveObstacles)),
+    'dependent-ha-resources': Optional(Type.Array(Type.String())),
+    local_disks: Type.Array(
+      Type.Object({
+        volid: Type.String(),
+        size: Bytes(),
+        cdrom: Type.Boolean(),
+        is_unused: Type.Boolean(),
+      }),
+    ),
+    local_resources: Type.Array(Type.String()),
+    'mapped-resources': Type.Array(Type.String()),
+    'mapped-resource-info': Type.Record(
+      Type.String(),
+      Type.Object({ name: Type.String(), 'live-migration': Type.Boolean() }),
+    ),
+    'has-dbus-vmstate': Type.Boolean(),
+  }),
+  permission,
+  proxyTo: 'node',
+});
+
+export const qemuMigrate = defineMethod({
+  id: 'qemu.migrate',
+  verb: 'POST',
+  path,
+  description:
+    'Migrates a virtual machine to another node of the cluster. With online migration, it is only paused briefly at the end.',
+  params: Type.Object({
+    ...guest,
+    target: Format('pve-node', { description: 'Target node.' }),
+    online: Optional(Type.Boolean({ description: 'Migrate the virtual machine while it is running.' })),
+    'with-local-disks': Optional(Type.Boolean({ description: 'Also migrate disks on local storages.' })),
+    targetstorage: Optional(
+      Format('storage-pair-list', {
+        description:
+          'Storages for local disks on the target node: one for all disks, or pairs such as local:pool,ssd:fast. 1: the same storages.',
+      }),
+    ),
+    bwlimit: Optional(Type.Integer({ minimum: 0, description: 'Limit in KiB/s; 0: no limit.' })),
+    migration_network: Optional(
+      Format('CIDR', {
+        description: 'Network for the migration. Default: migration network of the cluster.',
+      }),
+    ),
+    migration_type: Optional(
+      Enum(['secure', 'insecure'], { description: 'insecure: no encryption (root@pam only).' }),
+    ),
+    force: Optional(
+      Type.Boolean({
+        description: 'Accepted for compatibility; local devices always prevent a live migration.',
+      }),
+    ),
+    'with-conntrack-state': Optional(
+      Type.Boolean({
+        description:
+          'Transfer the tracked connections of the virtual machine, so that the firewall of the target node allows them. Default: yes.',
+      }),
+    ),
+  }),
+  returns: Type.String(),
+  permission,
+  proxyTo: 'node',
+  task: { type: 'qmigrate', id: 'vmid' },
+  cli: { command: 'qm migrate', args: ['vmid', 'target'] },
+});
+
+const arrival = '/nodes/{node}/qemu/{vmid}/arrival';
+/** The nodes of a cluster call each other as root@pam. */
+const nodesOnly = { user: 'root' } as const;
+
+export const qemuArrival = defineMethod({
+  id: 'qemu.arrival',
+  verb: 'POST',
+  path: arrival,
+  description: 'Prepares this node for an incoming migration. Called by the nodes of a cluster.',
+  params: Type.Object({
+    ...guest,
+    offer: Type.String({
+      maxLength: 65536,
+      secret: true,
+      description: 'Description of the virtual machine, as JSON, with the key of the migration.',
+    }),
+  }),
+  returns: Type.String(),
+  permission: nodesOnly,
+  proxyTo: 'node',
+  extension: true,
+  task: { type: 'qmarrive', id: 'vmid' },
+});
+
+export const qemuLanding = defineMethod({
+  id: 'qemu.arrival.landing',
+  verb: 'GET',
+  path: arrival,
+  description: 'Returns the address for an incoming migration. Called by the nodes of a cluster.',
+  params: Type.Object(guest),
+  returns: Type.Union([
+    Type.Null(),
+    Type.Object({
+      host: Type.String(),
+      port: Optional(Type.Integer()),
+      diskPort: Optional(Type.Integer()),
+      key: Optional(Type.String()),
+    }),
+  ]),
+  permission: nodesOnly,
+  proxyTo: 'node',
+  extension: true,
+});
+
+export const qemuArrivalConnections = defineMethod({
+  id: 'qemu.arrival.connections',
+  verb: 'POST',
+  path: `${arrival}/connections`,
+  description: 'Adds tracked connections of an arriving virtual machine. Called by the nodes of a cluster.',
+  params: Type.Object({
+    ...guest,
+    connections: Type.String({
+      maxLength: 500_000,
+      confidential: true,
+      description: 'Lines as conntrack saves them.',
+    }),
+  }),
+  returns: Null(),
+  permission: nodesOnly,
+  proxyTo: 'node',
+  extension: true,
+});
+
+export const qemuSent = defineMethod({
+  id: 'qemu.arrival.sent',
+  verb: 'DELETE',
+  path: arrival,
+  description: 'Reports that all disks have been sent. Called by the nodes of a cluster.',
+  params: Type.Object(guest),
+  returns: Null(),
+  permission: nodesOnly,
+  proxyTo: 'node',
+  extension: true,
+});

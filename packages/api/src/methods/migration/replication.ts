@@ -1,0 +1,254 @@
+/** Replication of guests to other nodes: jobs, their state on each node, and the target's part. */
+import { defineMethod } from '../../method.ts';
+// The format of schedules.
+import '../../schema/calendar-event.ts';
+import { Bit, Digest, Enum, Format, Node, Null, Texts, Type, Vmid } from '../../schema/types.ts';
+
+const Optional = Type.Optional;
+/** The handlers ask for rights over the guest of the job. */
+const ofGuest = { user: 'all' } as const;
+const id = () =>
+  Type.String({
+    pattern: '[1-9][0-9]{2,8}-\\d{1,9}',
+    description: 'Job ID: VMID of the guest, a hyphen, and a number.',
+  });
+
+const options = {
+  source: Optional(Format('pve-node', { description: 'Node of the guest. Set by the node itself.' })),
+  schedule: Optional(
+    Format('pve-calendar-event', {
+      maxLength: 128,
+      default: '*/15',
+      description: 'Schedule as a calendar event.',
+    }),
+  ),
+  rate: Optional(Type.Number({ minimum: 1, description: 'Bandwidth limit in MB/s.' })),
+  disable: Optional(Type.Boolean({ description: 'Do not run the job.' })),
+  comment: Optional(Type.String({ maxLength: 4096, description: 'Comment.' })),
+  remove_job: Optional(
+    Enum(['local', 'full'], {
+      description: 'Remove the job; with full also the copy on the target node. Set by the node itself.',
+    }),
+  ),
+};
+
+const jobFields = {
+  id: Type.String(),
+  type: Enum(['local']),
+  guest: Type.Integer(),
+  jobnum: Type.Integer(),
+  target: Type.String(),
+  source: Optional(Type.String()),
+  schedule: Optional(Type.String()),
+  rate: Optional(Type.Number()),
+  disable: Optional(Bit()),
+  comment: Optional(Type.String()),
+  remove_job: Optional(Type.String()),
+};
+const Job = Type.Object({
+  ...jobFields,
+  digest: Optional(Type.String()),
+});
+
+const JobStatus = Type.Object({
+  ...jobFields,
+  vmtype: Optional(Type.String()),
+  last_sync: Optional(
+    Type.Integer({
+      renderer: 'timestamp',
+      description: 'Time of the state in the copy; 0 if there is no copy.',
+    }),
+  ),
+  last_try: Optional(Type.Integer({ renderer: 'timestamp' })),
+  next_sync: Optional(Type.Integer({ renderer: 'timestamp' })),
+  duration: Optional(Type.Number({ description: 'Duration of the last run in seconds.' })),
+  fail_count: Optional(Type.Integer({ description: 'Number of consecutive failed runs.' })),
+  error: Optional(Type.String({ description: 'Why the last run failed.' })),
+  pid: Optional(Type.Integer({ description: 'Present while the job is running.' })),
+  texts: Texts(),
+});
+
+export const replicationList = defineMethod({
+  id: 'replication.jobs',
+  verb: 'GET',
+  path: '/cluster/replication',
+  description: 'Lists the replication jobs and the age of their copies.',
+  params: Type.Object({}),
+  returns: Type.Array(JobStatus),
+  permission: ofGuest,
+});
+
+export const replicationCreate = defineMethod({
+  id: 'replication.jobCreate',
+  verb: 'POST',
+  dryRun: 'documents',
+  path: '/cluster/replication',
+  description: 'Creates a job that keeps a copy of a guest on another node.',
+  params: Type.Object({
+    id: id(),
+    type: Optional(Enum(['local'], { default: 'local', description: 'local: to a node of the cluster.' })),
+    target: Format('pve-node', { description: 'Target node.' }),
+    ...options,
+  }),
+  returns: Null(),
+  permission: ofGuest,
+  cli: { command: 'pvesr create-local-job', args: ['id', 'target'] },
+});
+
+export const replicationRead = defineMethod({
+  id: 'replication.job',
+  verb: 'GET',
+  path: '/cluster/replication/{id}',
+  description: 'Configuration of a replication job.',
+  params: Type.Object({ id: id() }),
+  returns: Job,
+  permission: ofGuest,
+  cli: { command: 'pvesr read', args: ['id'] },
+});
+
+export const replicationUpdate = defineMethod({
+  id: 'replication.jobUpdate',
+  verb: 'PUT',
+  dryRun: 'documents',
+  path: '/cluster/replication/{id}',
+  description: 'Changes a replication job.',
+  params: Type.Object({
+    id: id(),
+    ...options,
+    delete: Optional(Format('pve-configid-list', { maxLength: 4096, description: 'Options to remove.' })),
+    digest: Optional(Digest()),
+  }),
+  returns: Null(),
+  permission: ofGuest,
+  cli: { command: 'pvesr update', args: ['id'] },
+});
+
+export const replicationDelete = defineMethod({
+  id: 'replication.jobDelete',
+  verb: 'DELETE',
+  dryRun: 'documents',
+  path: '/cluster/replication/{id}',
+  description: 'Marks a replication job for removal. The node of the guest removes the copy, then the job.',
+  params: Type.Object({
+    id: id(),
+    keep: Optional(Type.Boolean({ default: false, description: 'Keep the copy on the target node.' })),
+    force: Optional(
+      Type.Boolean({ default: false, description: 'Remove the job at once, without cleaning up.' }),
+    ),
+  }),
+  returns: Null(),
+  permission: ofGuest,
+  cli: { command: 'pvesr delete', args: ['id'] },
+});
+
+const ofNode = { proxyTo: 'node', permission: ofGuest } as const;
+
+export const nodeReplication = defineMethod({
+  id: 'nodes.replication.list',
+  verb: 'GET',
+  path: '/nodes/{node}/replication',
+  description: 'State of the replication jobs whose guests are on this node.',
+  params: Type.Object({ node: Node(), guest: Optional(Vmid()) }),
+  returns: Type.Array(JobStatus),
+  ...ofNode,
+});
+
+const jobPath = '/nodes/{node}/replication/{id}';
+const jobOfNode = Type.Object({ node: Node(), id: id() });
+
+export const nodeReplicationIndex = defineMethod({
+  id: 'nodes.replication.index',
+  verb: 'GET',
+  path: jobPath,
+  description: 'Directory of a replication job.',
+  params: jobOfNode,
+  returns: Type.Array(Type.Object({ name: Type.String() })),
+  permission: ofGuest,
+});
+
+export const nodeReplicationStatus = defineMethod({
+  id: 'nodes.replication.status',
+  verb: 'GET',
+  path: `${jobPath}/status`,
+  description: 'State of a replication job.',
+  params: jobOfNode,
+  returns: JobStatus,
+  ...ofNode,
+});
+
+export const nodeReplicationLog = defineMethod({
+  id: 'nodes.replication.log',
+  verb: 'GET',
+  path: `${jobPath}/log`,
+  description: 'Log of the last run of a replication job.',
+  params: Type.Object({
+    node: Node(),
+    id: id(),
+    start: Optional(Type.Integer({ minimum: 0, description: 'Number of lines to skip.' })),
+    limit: Optional(Type.Integer({ minimum: 0, description: 'Maximum number of lines.' })),
+  }),
+  returns: Type.Array(Type.Object({ n: Type.Integer(), t: Type.String() })),
+  ...ofNode,
+});
+
+export const nodeReplicationRun = defineMethod({
+  id: 'nodes.replication.scheduleNow',
+  verb: 'POST',
+  path: `${jobPath}/schedule_now`,
+  description: 'Runs a replication job now.',
+  params: jobOfNode,
+  returns: Type.String(),
+  ...ofNode,
+  task: { type: 'replicate', id: 'id' },
+  cli: { command: 'pvesr schedule-now', args: ['id'] },
+});
+
+const arrival = `${jobPath}/arrival` as const;
+/** The nodes of a cluster call each other as root@pam. */
+const nodesOnly = { permission: { user: 'root' }, proxyTo: 'node', extension: true } as const;
+
+export const replicaArrival = defineMethod({
+  id: 'nodes.replication.arrival',
+  verb: 'POST',
+  path: arrival,
+  description: 'Prepares this node for the copy of a guest. Called by the nodes of a cluster.',
+  params: Type.Object({
+    node: Node(),
+    id: id(),
+    offer: Type.String({
+      maxLength: 1_048_576,
+      confidential: true,
+      description: 'Description of the guest as JSON.',
+    }),
+  }),
+  returns: Type.String(),
+  ...nodesOnly,
+  task: { type: 'replicaarrive', id: 'id' },
+});
+
+export const replicaLanding = defineMethod({
+  id: 'nodes.replication.landing',
+  verb: 'GET',
+  path: arrival,
+  description: 'Returns where this node receives the copy of a guest. Called by the nodes of a cluster.',
+  params: jobOfNode,
+  returns: Type.Union([
+    Type.Null(),
+    Type.Object({ host: Type.String(), port: Type.Integer(), key: Type.String() }),
+  ]),
+  ...nodesOnly,
+});
+
+export const replicaRemove = defineMethod({
+  id: 'nodes.replication.remove',
+  verb: 'DELETE',
+  path: arrival,
+  description: 'Removes the copy of a guest from this node. Called by the nodes of a cluster.',
+  params: Type.Object({
+    node: Node(),
+    id: id(),
+    keep: Optional(Type.Boolean({ description: 'Only forget that it is a copy; its volumes stay.' })),
+  }),
+  returns: Null(),
+  ...nodesOnly,
+});

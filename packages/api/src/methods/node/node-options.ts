@@ -1,0 +1,65 @@
+/** Options of one node. */
+import { defineMethod } from '../../method.ts';
+import { Digest, Enum, Format, Node, Null, Type } from '../../schema/types.ts';
+
+const Optional = Type.Optional;
+
+const fields = {
+  'ballooning-target': Optional(
+    Type.Integer({
+      minimum: 0,
+      maximum: 100,
+      default: 80,
+      description: 'Target memory usage of the node for automatic ballooning, in percent.',
+    }),
+  ),
+  description: Optional(
+    Type.String({ confidential: true, maxLength: 65536, description: 'Notes on the node.' }),
+  ),
+  'startall-onboot-delay': Optional(
+    Type.Integer({
+      minimum: 0,
+      maximum: 300,
+      default: 0,
+      description: 'Delay between the start of the node and the start of its guests, in seconds.',
+    }),
+  ),
+};
+
+export const nodeConfigGet = defineMethod({
+  id: 'nodes.config.get',
+  verb: 'GET',
+  path: '/nodes/{node}/config',
+  description: 'Options of the node.',
+  params: Type.Object({
+    node: Node(),
+    property: Optional(
+      Enum(['all', 'ballooning-target', 'description', 'startall-onboot-delay'], {
+        default: 'all',
+        description: 'Return only this option.',
+      }),
+    ),
+  }),
+  returns: Type.Object({ ...fields, digest: Optional(Type.String()) }),
+  permission: { perm: '/', privs: ['Sys.Audit'] },
+  proxyTo: 'node',
+  cli: { command: 'pvenode config get' },
+});
+
+export const nodeConfigSet = defineMethod({
+  id: 'nodes.config.set',
+  verb: 'PUT',
+  dryRun: 'documents',
+  path: '/nodes/{node}/config',
+  description: 'Changes options of the node.',
+  params: Type.Object({
+    node: Node(),
+    ...fields,
+    delete: Optional(Format('pve-configid-list', { description: 'Options to reset to their defaults.' })),
+    digest: Optional(Digest()),
+  }),
+  returns: Null(),
+  permission: { perm: '/', privs: ['Sys.Modify'] },
+  proxyTo: 'node',
+  cli: { command: 'pvenode config set' },
+});

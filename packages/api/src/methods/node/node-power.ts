@@ -1,0 +1,52 @@
+/** Power of a node's machine, and what high availability has to know of it. */
+import { defineMethod } from '../../method.ts';
+import { Bit, Enum, Node, Null, Type } from '../../schema/types.ts';
+
+const permission = { perm: '/nodes/{node}', privs: ['Sys.PowerMgmt'] } as const;
+
+export const nodePower = defineMethod({
+  id: 'nodes.power',
+  verb: 'POST',
+  path: '/nodes/{node}/status',
+  description: 'Restarts or shuts down the machine of the node; its guests are shut down first.',
+  params: Type.Object({
+    node: Node(),
+    command: Enum(['reboot', 'shutdown'], { description: 'What to do.' }),
+  }),
+  returns: Null(),
+  permission,
+  proxyTo: 'node',
+});
+
+export const nodeLeaveHa = defineMethod({
+  id: 'nodes.leaveHa',
+  verb: 'POST',
+  path: '/nodes/{node}/leave-ha',
+  extension: true,
+  description:
+    'Prepares HA for the shutdown of this node according to the shutdown policy: its guests are migrated, or wait for the node. Repeat until `done` is 1.',
+  params: Type.Object({
+    node: Node(),
+    ending: Enum(['reboot', 'poweroff', 'none'], {
+      description: 'What is about to happen. none: cancel.',
+    }),
+  }),
+  returns: Type.Object({ done: Bit('HA no longer needs this node.') }),
+  permission,
+  proxyTo: 'node',
+  cli: { command: 'pvenode leave-ha', args: ['ending'] },
+});
+
+export const nodeTestWatchdog = defineMethod({
+  id: 'nodes.testWatchdog',
+  verb: 'POST',
+  path: '/nodes/{node}/test-watchdog',
+  extension: true,
+  description:
+    'Tests the watchdog by letting it reset the node within seconds. High availability requires this test once for each node. No guest can be running.',
+  params: Type.Object({ node: Node() }),
+  returns: Null(),
+  permission,
+  proxyTo: 'node',
+  cli: { command: 'pvenode test-watchdog' },
+});

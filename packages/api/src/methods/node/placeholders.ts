@@ -1,0 +1,65 @@
+/**
+ * What monitoring and automation ask every node: lists of features that this release does not have. They answer what a node
+ * of Proxmox VE answers that does not use them.
+ */
+import { defineMethod } from '../../method.ts';
+import { Node, Type } from '../../schema/types.ts';
+
+const Optional = Type.Optional;
+const auditRoot = { perm: '/', privs: ['Sys.Audit'] } as const;
+const everybody = { user: 'all' } as const;
+const nothing = Type.Object({});
+
+/** A list that is always empty; `key` names its entries. */
+const emptyList = <const K extends string>(key: K) => Type.Array(Type.Object({ [key]: Type.String() }));
+
+export const nodeSubscription = defineMethod({
+  id: 'nodes.subscription',
+  verb: 'GET',
+  path: '/nodes/{node}/subscription',
+  description: 'The subscription of the node. Ryokan has no subscriptions.',
+  params: Type.Object({ node: Node() }),
+  returns: Type.Object({ status: Type.String(), message: Optional(Type.String()) }),
+  permission: everybody,
+  proxyTo: 'node',
+});
+
+export const nodeCertificates = defineMethod({
+  id: 'nodes.certificates.info',
+  verb: 'GET',
+  path: '/nodes/{node}/certificates/info',
+  description: 'The certificate of the node, and the certificate authority that issued it.',
+  params: Type.Object({ node: Node() }),
+  returns: Type.Array(
+    Type.Object({
+      filename: Type.String(),
+      fingerprint: Type.String(),
+      subject: Type.String(),
+      issuer: Type.String(),
+      notbefore: Type.Integer({ renderer: 'timestamp' }),
+      notafter: Type.Integer({ renderer: 'timestamp' }),
+      san: Type.Array(Type.String()),
+      pem: Type.String(),
+    }),
+  ),
+  permission: everybody,
+  proxyTo: 'node',
+});
+
+const clusterList = <const K extends string>(path: string, key: K, description: string) =>
+  defineMethod({
+    id: `cluster.${path.replaceAll('/', '.')}.list`,
+    verb: 'GET',
+    path: `/cluster/${path}`,
+    description: `${description} There are none yet.`,
+    params: nothing,
+    returns: emptyList(key),
+    permission: path.startsWith('sdn') ? everybody : auditRoot,
+  });
+
+/** Lists that are empty in the whole datacenter. */
+export const emptyClusterLists = [
+  clusterList('metrics/server', 'id', 'Servers that receive metrics.'),
+  clusterList('sdn/zones', 'zone', 'Zones of software-defined networks.'),
+  clusterList('sdn/vnets', 'vnet', 'Software-defined networks.'),
+];

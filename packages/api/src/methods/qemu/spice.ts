@@ -1,0 +1,31 @@
+/** SPICE: what a viewer needs to show a guest's screen. */
+import { defineMethod } from '../../method.ts';
+import { Format, Node, Type, Vmid } from '../../schema/types.ts';
+
+export const qemuSpiceproxy = defineMethod({
+  id: 'qemu.spiceproxy',
+  verb: 'POST',
+  path: '/nodes/{node}/qemu/{vmid}/spiceproxy',
+  description:
+    'Opens the display of the guest for a SPICE viewer. Returns the values of a .vv file, valid for 30 seconds. Below ' +
+    '/api2/spiceconfig, the response is the file itself.',
+  params: Type.Object({
+    node: Node(),
+    vmid: Vmid(),
+    proxy: Type.Optional(
+      Format('address', { description: 'Name or address of the node that the viewer connects to.' }),
+    ),
+  }),
+  returns: Type.Object(
+    {
+      type: Type.String(),
+      host: Type.String({ description: 'Ticket that identifies the guest to the proxy, not a host name.' }),
+      proxy: Type.String({ description: 'URL of the proxy.' }),
+      'tls-port': Type.Integer(),
+      password: Type.String(),
+    },
+    { additionalProperties: true },
+  ),
+  permission: { perm: '/vms/{vmid}', privs: ['VM.Console'] },
+  proxyTo: 'node',
+});

@@ -1,0 +1,92 @@
+/** Machines that were exported elsewhere: what is in an OVA, an OVF or a disk image, before anything is made of it. */
+import { defineMethod } from '../../method.ts';
+import { Bytes, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
+
+const Optional = Type.Optional;
+
+const ImportDisk = Type.Object({
+  volid: Optional(Type.String({ description: 'Value for import-from; absent for an empty disk.' })),
+  size: Optional(Bytes('Size of the disk as the guest sees it.')),
+});
+const ImportNet = Type.Object({
+  model: Type.String(),
+  macaddr: Optional(Type.String()),
+  network: Optional(Type.String({ description: 'Network that the device was connected to at the source.' })),
+});
+const ImportWarning = Type.Object({
+  type: Type.String({ description: 'Kind of setting that is not imported; see docs/api-extensions.md.' }),
+  key: Optional(Type.String({ description: 'Configuration key, or name of the device.' })),
+  value: Optional(Type.String()),
+});
+
+/** What an import would make of a file. */
+const ImportMetadata = Type.Object({
+  type: Type.Literal('vm'),
+  source: Type.String({ description: 'Type of the source: ova, ovf or disk.' }),
+  'create-args': Type.Object({}, { additionalProperties: true }),
+  disks: Type.Record(Type.String(), Type.Union([ImportDisk, Type.Literal(1)]), {
+    description: 'Disks by configuration key; 1 for a state volume that is created empty.',
+  }),
+  net: Type.Record(Type.String(), ImportNet),
+  'secure-boot': Optional(Type.Literal(1, { description: 'Secure Boot was enabled at the source.' })),
+  warnings: Type.Array(ImportWarning),
+});
+
+export const importMetadata = defineMethod({
+  id: 'storage.import-metadata',
+  verb: 'GET',
+  path: '/nodes/{node}/storage/{storage}/import-metadata',
+  description:
+    'Preview of an import from an OVA, an OVF or a disk image: options, disks, network devices and warnings.',
+  params: Type.Object({
+    node: Node(),
+    storage: StorageId(),
+    volume: Type.String({ description: 'Volume ID, or volume name in the storage: import/web.ova.' }),
+  }),
+  returns: ImportMetadata,
+  permission: { user: 'all' },
+  proxyTo: 'node',
+});
+
+export const hostImportMetadata = defineMethod({
+  id: 'nodes.import-metadata',
+  verb: 'GET',
+  path: '/nodes/{node}/import-metadata',
+  description: 'Preview of an import from a file on the node, for qm importovf.',
+  params: Type.Object({
+    node: Node(),
+    path: Type.String({ pattern: '/.+', maxLength: 4096, description: 'Absolute path of an OVA or OVF.' }),
+  }),
+  returns: ImportMetadata,
+  permission: { user: 'root' },
+  proxyTo: 'node',
+  extension: true,
+});
+
+function importConfigMethod<K extends 'qemu' | 'lxc'>(kind: K, guest: string, folder: string) {
+  return defineMethod({
+    id: `${kind}.import-config`,
+    verb: 'POST',
+    dryRun: 'documents',
+    path: `/nodes/{node}/${kind}/{vmid}/import-config`,
+    description: `Creates a ${guest} from an unchanged configuration file of Proxmox VE. Copy its disks separately; the result lists missing disks.`,
+    params: Type.Object({
+      node: Node(),
+      vmid: Vmid(),
+      config: Type.String({
+        confidential: true,
+        maxLength: 256 * 1024,
+        description: `Content of ${folder}/<vmid>.conf.`,
+      }),
+    }),
+    returns: Type.Object({
+      missing: Type.Array(Type.Object({ key: Type.String(), volid: Type.String() })),
+    }),
+    permission: { user: 'root' },
+    proxyTo: 'node',
+    extension: true,
+  });
+}
+
+export const qemuImportConfig = importConfigMethod('qemu', 'virtual machine', 'qemu-server');
+export const lxcImportConfig = importConfigMethod('lxc', 'container', 'lxc');

@@ -1,0 +1,15 @@
+/** What somebody should know of a guest that has just come under high availability. */
+import type { ParamValues } from '../arguments.ts';
+import { isRecord } from '../output/render.ts';
+import { printable } from '../output/width.ts';
+import type { Session } from '../session.ts';
+
+export async function sayAdvice({ api, system, output }: Session, { sid }: ParamValues): Promise<void> {
+  if (output.quiet) return;
+  // The guest is protected all the same.
+  const { data } = await api
+    .call('GET', '/cluster/ha/advice', { sid: String(sid) })
+    .catch(() => ({ data: [] }));
+  for (const row of Array.isArray(data) ? data.filter(isRecord) : [])
+    system.err(`note: ${printable(String(row.advice))}\n`);
+}

@@ -1,0 +1,53 @@
+/** `ha-manager`: the lines that scripts read. */
+import { haResourceCreate, haResources } from '@ryokan/api/methods/ha/ha.ts';
+import { expect, it } from 'vitest';
+import { fakeDaemon } from '../daemon-testbed.ts';
+import { buildCliManifest } from '../manifest-build.ts';
+import { runTest } from '../test-support.ts';
+
+const daemon = fakeDaemon();
+const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });
+
+it('status prints a line for each part', async () => {
+  const data = [
+    { type: 'quorum', status: 'OK' },
+    { type: 'service', status: 'vm:100 (pve1, started)' },
+  ];
+  daemon.handle = () => ({ body: { data } });
+  expect((await run('ha-manager status')).out).toBe('quorum OK\nservice vm:100 (pve1, started)\n');
+});
+
+it('config prints resources as their file has them', async () => {
+  const data = [
+    { sid: 'vm:101', type: 'vm', state: 'stopped', max_restart: 1, digest: 'x' },
+    { sid: 'ct:100', type: 'ct', state: 'started', comment: 'mail' },
+  ];
+  daemon.handle = () => ({ body: { data } });
+  const { manifest } = buildCliManifest([haResources], '1.0');
+  const options = { socket: daemon.socket, manifest: () => manifest };
+  expect((await runTest(['ha-manager', 'config'], options)).out).toBe(
+    'ct:100\n\tcomment mail\n\tstate started\n\nvm:101\n\tmax_restart 1\n\tstate stopped\n\n',
+  );
+});
+
+it('what-if prints where guests start, and nodes without enough memory', async () => {
+  const guests = [
+    { vmid: 100, type: 'qemu', name: 'web', outcome: 'recovered', target: 'pve2', seconds: 18 },
+    { vmid: 101, type: 'lxc', outcome: 'lost', reason: 'It is not an HA resource' },
+  ];
+  daemon.handle = () => ({ body: { data: { guests, nodes: [{ node: 'pve2', memory: 1.5 }] } } });
+  const { out } = await run('ha-manager what-if pve1');
+  expect(out).toMatch(/VM 100 .*web .*pve2 .*18 s/);
+  expect(out).toMatch(/CT 101 .*It is not an HA resource/);
+  expect(out).toContain('Node pve2 would not have enough memory: its guests could use 150 % of it.');
+});
+
+it('add says what high availability means for the guest', async () => {
+  const advice = 'When its node loses contact with the cluster, the node is reset';
+  daemon.handle = ({ verb }) => ({ body: { data: verb === 'GET' ? [{ advice }] : null } });
+  const { manifest } = buildCliManifest([haResourceCreate], '1.0');
+  const words = ['ha-manager', 'add', 'ct:101'];
+  const { out, err } = await runTest(words, { socket: daemon.socket, manifest: () => manifest });
+  expect(out).toBe('');
+  expect(err).toBe(`note: ${advice}\n`);
+});

@@ -1,0 +1,84 @@
+/** `ha-manager status`, in the form that books and scripts know, and `what-if`. */
+import { exitCode } from '../errors.ts';
+import { type LocalCommand, single } from '../local-command.ts';
+import { isRecord, machineText, tableStyle } from '../output/render.ts';
+import { type Column, table } from '../output/table.ts';
+import { printable } from '../output/width.ts';
+
+const text = (value: unknown): string => printable(String(value ?? ''));
+
+/** `quorum OK`, `lrm pve1 (active, Mon Nov 21 07:23:22 2016)`, `service vm:100 (pve1, started)` */
+const statusCommand: LocalCommand = {
+  spec: { words: 'ha-manager status', args: [], params: {}, required: [], implied: [] },
+  description:
+    'Shows the state of high availability. With --verbose, also shows the complete status of the manager and agents.',
+  paramHelp: {},
+  plain: true,
+  run: async ({ api, system, output }) => {
+    const { data } = await api.call('GET', '/cluster/ha/status/current', {});
+    const rows = Array.isArray(data) ? data.filter(isRecord) : [];
+    const machine = await machineText(rows, output.format, system.loadYaml);
+    system.out(machine ?? rows.map(({ type, status }) => `${text(type)} ${text(status)}\n`).join(''));
+    if (machine !== undefined || !output.verbose) return exitCode.ok;
+    const all = await api.call('GET', '/cluster/ha/status/manager_status', {});
+    system.out(`full cluster state:\n${JSON.stringify(all.data, null, 3)}\n`);
+    return exitCode.ok;
+  },
+};
+
+const forecastColumns: readonly Column[] = [
+  { title: 'GUEST' },
+  { title: 'NAME' },
+  { title: 'STARTS ON' },
+  { title: 'AFTER', align: 'right' },
+  { title: 'WHY NOT' },
+];
+
+const whatIfCommand: LocalCommand = {
+  spec: {
+    words: 'ha-manager what-if',
+    args: ['node'],
+    params: { node: { type: 'string', format: 'pve-node' } },
+    required: ['node'],
+    implied: [],
+  },
+  description:
+    'Shows what would happen if a node failed now: which guests would start where and when, and which would not. Nothing is changed.',
+  paramHelp: { node: { description: 'The node that fails.' } },
+  plain: true,
+  run: async ({ api, system, output }, parsed) => {
+    const { data } = await api.call('GET', '/cluster/ha/what-if', { node: single(parsed, 'node') ?? '' });
+    const machine = await machineText(data, output.format, system.loadYaml);
+    if (machine !== undefined) {
+      system.out(machine);
+      return exitCode.ok;
+    }
+    const { guests, nodes } = isRecord(data) ? data : {};
+    const rows = Array.isArray(guests) ? guests.filter(isRecord) : [];
+    if (rows.length === 0) system.out('No guest is running on this node.\n');
+    else
+      system.out(
+        table(
+          forecastColumns,
+          rows.map(({ type, vmid, name, target, seconds, reason }) => [
+            `${type === 'lxc' ? 'CT' : 'VM'} ${text(vmid)}`,
+            text(name),
+            target === undefined ? '-' : text(target),
+            seconds === undefined ? '-' : `${text(seconds)} s`,
+            text(reason),
+          ]),
+          tableStyle(output),
+        ),
+      );
+    const full = Array.isArray(nodes)
+      ? nodes.filter(isRecord).filter(({ memory }) => Number(memory) > 1)
+      : [];
+    for (const { node, memory } of full)
+      system.out(
+        `Node ${text(node)} would not have enough memory: its guests could use ${Math.round(Number(memory) * 100)} % of it.\n`,
+      );
+    return exitCode.ok;
+  },
+};
+
+export const haCommands: readonly LocalCommand[] = [statusCommand, whatIfCommand];

@@ -1,0 +1,75 @@
+/** `ryokan network apply`: who confirms, and how it ends. */
+import { beforeEach, expect, it } from 'vitest';
+import { fakeDaemon } from '../daemon-testbed.ts';
+import { networkStatus } from '../output/network-presenters.ts';
+import { runTest, type TestRun } from '../test-support.ts';
+
+const daemon = fakeDaemon();
+const phases: string[] = [];
+beforeEach(() => {
+  daemon.handle = ({ verb }) => {
+    if (verb === 'PUT') return {};
+    const phase = phases.length > 1 ? phases.shift() : phases[0];
+    return {
+      body: { data: { trial: { phase, remaining: 40, log: ['reverting: not in time', 'as before'] } } },
+    };
+  };
+});
+
+const apply = (options: TestRun = {}) =>
+  runTest(['ryokan', 'network', 'apply'], { socket: daemon.socket, sleep: async () => {}, ...options });
+const confirmations = () =>
+  daemon.received.filter(({ verb, path }) => verb === 'PUT' && path.endsWith('/pending-change')).length;
+
+it('asks at the node itself', async () => {
+  phases.splice(0, 9, 'kept', 'applying', 'waiting');
+  let asked = '';
+  const askLine = async (prompt: string) => {
+    asked = prompt;
+    return '';
+  };
+  const { code, out } = await apply({ askLine });
+  expect([code, out, confirmations()]).toEqual([0, 'The new network configuration is kept.\n', 1]);
+  expect(asked).toContain('within 40 seconds');
+});
+
+it('demands another login where the present one is older than the change', async () => {
+  phases.splice(0, 9, 'waiting', 'waiting', 'kept');
+  const kept = await apply({ loginOverNetwork: () => 5 });
+  expect(kept.out).toContain("log in to the node again and run 'ryokan network keep' within 40 seconds");
+  expect([kept.code, confirmations()]).toEqual([0, 0]);
+
+  phases.splice(0, 9, 'waiting', 'reverting', 'reverted');
+  const reverted = await apply({ loginOverNetwork: () => 5 });
+  expect(reverted.err).toContain('Not kept: reverting: not in time; as before');
+  expect(reverted.code).not.toBe(0);
+});
+
+it('waits for another command where nobody can press a key', async () => {
+  phases.splice(0, 9, 'waiting', 'kept');
+  const { code, out } = await apply();
+  expect(out).toContain("To keep it, run 'ryokan network keep' within 40 seconds");
+  expect([code, confirmations()]).toEqual([0, 0]);
+});
+
+it('shows changes, problems and a trial as text', () => {
+  const show = (data: object) => networkStatus(data, undefined as never);
+  const problems = [{ severity: 'error', text: 'The bond bond0 has no ports.' }];
+  const trial = {
+    phase: 'waiting',
+    remaining: 40,
+    log: ['waiting'],
+    checks: [{ target: '192.0.2.1', now: 0 }],
+  };
+  expect(show({ diff: ['+iface bond0 inet manual', '+\tmtu 1400'], problems, trial })).toBe(`Pending changes:
+  +iface bond0 inet manual
+  +    mtu 1400
+Error: The bond bond0 has no ports.
+A change is on trial for another 40 s: waiting
+  192.0.2.1 does not respond
+`);
+  expect(show({ diff: [], problems: [], trial: { phase: 'kept', log: ['a', 'b', 'c'] } })).toBe(
+    'No pending changes.\nLast change: b; c\n',
+  );
+  expect(show({ reason: { text: 'read-only' }, diff: [], problems: [] })).toBe('read-only\n');
+});

@@ -1,0 +1,78 @@
+/** `ryokan network apply`: confirmed by a key at the node itself, and else by a new login, which the change may prevent. */
+import { exitCode, LocalError } from '../errors.ts';
+import type { LocalCommand } from '../local-command.ts';
+import { isRecord } from '../output/render.ts';
+import { printable } from '../output/width.ts';
+import type { Session } from '../session.ts';
+
+interface Trial {
+  readonly phase: string;
+  readonly remaining: number;
+  readonly log: readonly string[];
+}
+
+async function readTrial(session: Session, path: string): Promise<Trial | undefined> {
+  const { data } = await session.api.call('GET', path, {});
+  const trial = isRecord(data) ? data.trial : undefined;
+  return isRecord(trial) ? (trial as unknown as Trial) : undefined;
+}
+
+/** Seconds that the node may take to begin with the change. */
+const startSeconds = 30;
+
+const isOver = ({ phase }: Trial): boolean => /^(kept|reverted|failed)$/.test(phase);
+
+/** The trial as soon as it waits for an answer. Throws LocalError when it has ended before. */
+async function waitingTrial(session: Session, path: string): Promise<Trial> {
+  let begun = false;
+  for (let waited = 0; begun || waited < startSeconds; waited += 0.5) {
+    const trial = await readTrial(session, path);
+    if (trial?.phase === 'waiting') return trial;
+    // What an earlier change has left says nothing.
+    begun ||= trial !== undefined && !isOver(trial);
+    if (begun && trial && isOver(trial)) throw notKept('Not applied', trial);
+    await session.system.sleep(500);
+  }
+  throw new LocalError("The change was not applied. 'pvenode task list' shows why");
+}
+
+const notKept = (what: string, { log }: Trial): LocalError =>
+  new LocalError(`${what}: ${printable(log.slice(-2).join('; '))}`);
+
+/** Resolves when the trial was kept from elsewhere; throws LocalError when it was reverted. */
+async function keptElsewhere(session: Session, path: string): Promise<void> {
+  for (;;) {
+    const trial = await readTrial(session, path);
+    if (!trial || trial.phase === 'kept') return;
+    if (isOver(trial)) throw notKept('Not kept', trial);
+    await session.system.sleep(500);
+  }
+}
+
+const applyCommand: LocalCommand = {
+  spec: { words: 'ryokan network apply', args: [], params: {}, required: [], implied: [] },
+  description:
+    'Applies the pending network configuration and asks whether to keep it. Unless you confirm it, it is reverted after 45 seconds.',
+  paramHelp: {},
+  run: async (session) => {
+    const network = `/nodes/${encodeURIComponent(session.localNode)}/network`;
+    const path = `${network}/pending-change`;
+    await session.api.call('PUT', network, {});
+    const { remaining } = await waitingTrial(session, path);
+    const { system } = session;
+    const isRemote = system.loginOverNetwork(session.dataDir) !== undefined;
+    const effect = 'The new network configuration is in effect.';
+    if (!isRemote && system.askLine) {
+      await system.askLine(`${effect} Press Enter within ${remaining} seconds to keep it: `);
+      await session.api.call('PUT', path, {});
+    } else {
+      const where = isRemote ? 'log in to the node again and ' : '';
+      system.out(`${effect} To keep it, ${where}run 'ryokan network keep' within ${remaining} seconds.\n`);
+      await keptElsewhere(session, path);
+    }
+    system.out('The new network configuration is kept.\n');
+    return exitCode.ok;
+  },
+};
+
+export const networkCommands: readonly LocalCommand[] = [applyCommand];

@@ -1,0 +1,36 @@
+/** `pvesm prune-backups` against an HTTP server on a real Unix socket. */
+import { expect, it } from 'vitest';
+import { fakeDaemon } from '../daemon-testbed.ts';
+import { runTest } from '../test-support.ts';
+
+const daemon = fakeDaemon();
+const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });
+const asked = () =>
+  daemon.received.map(({ verb, path, params }) => [`${verb} ${path}`, Object.fromEntries(params)]);
+
+it('shows what would go, guest by guest', async () => {
+  const backup = (vmid: number, ctime: number, mark: string) => ({
+    ...{ volid: `local:backup/${vmid}-${ctime}`, type: 'qemu', vmid, ctime, mark },
+  });
+  const data = [backup(200, 1, 'remove'), backup(100, 5, 'keep'), backup(100, 4, 'remove')];
+  daemon.handle = () => ({ body: { data } });
+  const { out } = await run('pvesm prune-backups local --dry-run --keep-last 1 --keep-daily 7 --vmid 100');
+  expect(out.trimEnd().split('\n').slice(2)).toEqual([
+    'Backup                    Backup-ID Prune-Mark',
+    'local:backup/100-4         qemu/100     remove',
+    'local:backup/100-5         qemu/100       keep',
+    'local:backup/200-1         qemu/200     remove',
+  ]);
+  expect(asked()).toEqual([
+    [
+      'GET /nodes/pve1/storage/local/prunebackups',
+      { vmid: '100', 'prune-backups': 'keep-last=1,keep-daily=7' },
+    ],
+  ]);
+});
+
+it('removes by the settings of the storage unless there are others', async () => {
+  daemon.handle = () => ({ body: { data: null } });
+  expect((await run('pvesm prune-backups local')).code).toBe(0);
+  expect(asked()).toEqual([['DELETE /nodes/pve1/storage/local/prunebackups', {}]]);
+});

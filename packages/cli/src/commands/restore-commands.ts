@@ -1,0 +1,66 @@
+/** `qmrestore` and `pct restore`: guests made of their backups. */
+import { resolve } from 'node:path';
+import type { ParsedArguments } from '../arguments.ts';
+import { exitCode } from '../errors.ts';
+import { type LocalCommand, single } from '../local-command.ts';
+import type { Session } from '../session.ts';
+import { followAndReport, upidNode } from '../task-follow.ts';
+
+const params = {
+  vmid: { type: 'integer', format: 'pve-vmid' },
+  archive: { type: 'string', format: 'file' },
+  storage: { type: 'string', format: 'pve-storage-id' },
+  pool: { type: 'string', format: 'pve-poolid' },
+  force: { type: 'boolean' },
+  unique: { type: 'boolean' },
+  start: { type: 'boolean' },
+  'live-restore': { type: 'boolean' },
+  bwlimit: { type: 'integer' },
+} as const;
+
+const paramHelp = {
+  vmid: { description: 'The unique ID of the restored guest.' },
+  archive: { description: 'Volume ID of the backup (local:backup/vzdump-…), or path of a file.' },
+  storage: { description: 'Storage for all disks. Default: the original storages.' },
+  pool: { description: 'Add the guest to this pool.' },
+  force: { description: 'Replace the guest with this ID, including its disks.' },
+  unique: { description: 'Give the guest new MAC addresses.' },
+  start: { description: 'Start the guest afterwards.' },
+  'live-restore': { description: 'Start the VM immediately and restore its disks while it is running.' },
+  bwlimit: { description: 'Limit in KiB/s.' },
+};
+
+/** A volume id as it is, a path from where the caller stands. */
+const archiveOf = (text: string): string => (/^[^/]+:/.test(text) || text === '-' ? text : resolve(text));
+
+async function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'): Promise<number> {
+  const archive = archiveOf(single(parsed, 'archive') ?? '');
+  const given = ['vmid', 'storage', 'pool', 'force', 'unique', 'start', 'live-restore', 'bwlimit'].flatMap(
+    (name) => {
+      const value = single(parsed, name);
+      return value === undefined ? [] : [[name, value]];
+    },
+  );
+  const source = kind === 'qemu' ? { archive } : { ostemplate: archive, restore: '1' };
+  const path = `/nodes/${encodeURIComponent(session.localNode)}/${kind}`;
+  const { data } = await session.api.call('POST', path, { ...Object.fromEntries(given), ...source });
+  if (upidNode(data) === undefined) return exitCode.ok;
+  return followAndReport(session, data as string, session.output.quiet ? () => {} : session.system.out);
+}
+
+const required = ['vmid', 'archive'];
+
+export const restoreCommands: readonly LocalCommand[] = [
+  {
+    spec: { words: 'qmrestore', args: ['archive', 'vmid'], params, required, implied: [] },
+    description: 'Restores a virtual machine from its backup.',
+    paramHelp,
+    run: (session, parsed) => restore(session, parsed, 'qemu'),
+  },
+  {
+    spec: { words: 'pct restore', args: ['vmid', 'archive'], params, required, implied: [] },
+    description: 'Restores a container from its backup.',
+    paramHelp,
+    run: (session, parsed) => restore(session, parsed, 'lxc'),
+  },
+];

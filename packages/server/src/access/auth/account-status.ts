@@ -1,0 +1,23 @@
+/** What keeps a user or an API token out, whatever rights they have. */
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { splitTokenId, type UserConfigView } from '../user-config.ts';
+
+/** Why the user or token may not come in at `now` (ms); undefined when nothing is in the way. */
+export function obstacleOf(config: UserConfigView, id: string, now: number): Text | undefined {
+  const token = splitTokenId(id);
+  if (!token) return userObstacle(config, id, now);
+  const info = config.users.get(token.user)?.tokens.get(token.token);
+  if (!info) return msg('access.noSuchToken')`no such token`;
+  if (isPast(info.expire, now)) return msg('access.tokenExpired')`token access expired`;
+  return userObstacle(config, token.user, now);
+}
+
+function userObstacle(config: UserConfigView, id: string, now: number): Text | undefined {
+  const entry = config.users.get(id);
+  if (!entry) return msg('access.noSuchUser')`no such user`;
+  if (!entry.enable) return msg('access.userDisabled')`user is disabled`;
+  return isPast(entry.expire, now) ? msg('access.userExpired')`user account expired` : undefined;
+}
+
+/** `expire` in seconds, 0 for never. */
+const isPast = (expire: number, now: number): boolean => expire > 0 && expire * 1000 <= now;

@@ -1,0 +1,57 @@
+/** The methods below /access on a store in memory, for unit tests. */
+import type { Method } from '@ryokan/api/method.ts';
+import { requireValid } from '@ryokan/api/validate.ts';
+import { type AccessService, createAccessService } from '../../../access/access-service.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { createLogger } from '../../../host/log.ts';
+import { dataPaths } from '../../../host/paths.ts';
+import { authorize } from '../../authorize.ts';
+import { createCall } from '../../call.ts';
+import { HandlerTable, Reply } from '../../handler-table.ts';
+import { accessHandlers } from './access.ts';
+
+export interface AccessApi {
+  readonly store: ConfigStore;
+  readonly access: AccessService;
+  readonly services: Services;
+  readonly table: HandlerTable;
+  /** One call as the dispatcher makes it. */
+  call(user: string, method: Method, raw?: Record<string, unknown>): Promise<unknown>;
+}
+
+/** `folder` has the ticket keys (`ensureTicketKeys`). `check` sees each result before its caller does. */
+export function accessApi(
+  folder: string,
+  check: (method: Method, result: unknown) => void = () => {},
+  store: ConfigStore = new MemoryStore(),
+): AccessApi {
+  const access = createAccessService({
+    store,
+    paths: dataPaths(folder),
+    log: createLogger('test', 'silent'),
+  });
+  const clusterLog = { add: () => {} };
+  // The handlers under test reach no more than this.
+  const services = { store, access, clusterLog, settings: { node: 'n1' } } as unknown as Services;
+  const table = new HandlerTable();
+  accessHandlers(table, services);
+  return {
+    store,
+    access,
+    services,
+    table,
+    async call(user, method, raw = {}) {
+      const context = createCall(services, { user, remote: '192.0.2.1', source: new AbortController() });
+      authorize(method.permission, raw, context, access);
+      const params = requireValid(method.params, raw) as Record<string, unknown>;
+      const entry = table.get(method.id);
+      if (entry?.kind !== 'call') throw new Error(`no handler for ${method.id}`);
+      const answer = await entry.handle(params, context);
+      const result: unknown = JSON.parse(JSON.stringify(answer instanceof Reply ? answer.data : answer));
+      check(method, result);
+      return result;
+    },
+  };
+}

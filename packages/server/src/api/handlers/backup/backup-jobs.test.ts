@@ -1,0 +1,59 @@
+/** Which guests lack a backup, and why. */
+import { guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { expect, it } from 'vitest';
+import { noteState } from '../../../backup/guest-state.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { type Call, HandlerTable } from '../../handler-table.ts';
+import { backupJobHandlers } from './backup-jobs.ts';
+
+const jobs = `vzdump: nightly
+	schedule 22:00
+	vmid 100,101,102
+
+vzdump: old
+	schedule 22:00
+	enabled 0
+	vmid 103
+`;
+
+it('names guests without a job, with disabled jobs, failed backups and excluded disks', async () => {
+  const store = new MemoryStore();
+  const vmids = [100, 101, 102, 103, 104];
+  const conf = (vmid: number) =>
+    `scsi0: local:${vmid}/vm-${vmid}-disk-0.raw,size=1G\n${vmid === 101 ? 'scsi1: local:101/vm-101-disk-1.raw,backup=0,size=1G\n' : ''}`;
+  const documents = vmids.flatMap((vmid) => [
+    { path: `nodes/pve1/qemu-server/${vmid}.conf`, text: conf(vmid) },
+    { path: `vmlist/${vmid}`, text: 'qemu pve1\n' },
+  ]);
+  await store.commit([], [...documents, { path: 'jobs.cfg', text: jobs }]);
+  await noteState(store, 100, {
+    backup: { time: 1, volume: 'local:backup/a' },
+    test: { time: 2, seconds: 9 },
+  });
+  await noteState(store, 101, { backup: { time: 1, volume: 'local:backup/b' }, sameDisk: true });
+  await noteState(store, 102, { backup: { time: 1, problem: 'the storage is full' } });
+  const table = new HandlerTable();
+  const guests = { all: () => vmids.map((vmid) => ({ vmid, type: 'qemu', node: 'pve1' })) };
+  backupJobHandlers(table, { store, guests, paths: {} } as unknown as DaemonServices);
+  const ask = async (id: string) => {
+    const entry = table.get(id);
+    if (entry?.kind !== 'call') throw new Error(`${id} has no handler`);
+    return entry.handle({}, { user: 'root@pam', can: () => true } as unknown as Call);
+  };
+  expect(await ask(guestsNotBackedUp.id)).toEqual([
+    { vmid: 101, type: 'qemu', reason: 'disks-excluded', disks: ['scsi1'] },
+    { vmid: 102, type: 'qemu', reason: 'backup-failed' },
+    { vmid: 103, type: 'qemu', reason: 'job-disabled' },
+    { vmid: 104, type: 'qemu', reason: 'no-job' },
+  ]);
+  const states = (await ask(guestBackupStates.id)) as { vmid: number; findings: string[] }[];
+  expect(states.map(({ findings }) => findings)).toEqual([
+    [],
+    ['disks-excluded', 'same-disk', 'never-tested'],
+    ['backup-failed'],
+    ['no-backup', 'job-disabled'],
+    ['no-backup', 'no-job'],
+  ]);
+});

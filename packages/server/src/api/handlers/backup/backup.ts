@@ -1,0 +1,272 @@
+/** Backups: runs, the configuration in a backup, and what retention removes. */
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import {
+  backupConfig,
+  backupDefaults,
+  backupRun,
+  pruneBackups as pruneMethod,
+  prunePreview,
+} from '@ryokan/api/methods/backup/backup.ts';
+import {
+  backupBootTest,
+  backupCopy,
+  backupFetch,
+  backupUnpackDisk,
+  backupVerify,
+} from '@ryokan/api/methods/backup/backup-proof.ts';
+import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { bootTest } from '../../../backup/boot-test/boot-test.ts';
+import { demandScreenReader } from '../../../backup/boot-test/screen-text.ts';
+import { copyBackups, copyFrom, demandCopyable } from '../../../backup/copy-backups.ts';
+import { unpackDisk } from '../../../backup/files/unpacked-disk.ts';
+import { vmidsIn } from '../../../backup/job-selection.ts';
+import { backupSettings, retentionOf } from '../../../backup/options.ts';
+import { markedBackups, pruneBackups } from '../../../backup/prune.ts';
+import { readContainerConfig, readVmConfig } from '../../../backup/restore/read-config.ts';
+import { isOfVm, withBackup, withStoredBackup } from '../../../backup/restore/source.ts';
+import { guestsToBackUp, runBackup } from '../../../backup/run.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import { approveScript } from '../../../guests/core/hookscript.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { keyOf } from '../../../storage/datastore/data-key.ts';
+import { freeSpace } from '../../../storage/datastore/free-space.ts';
+import { NodeFolder } from '../../../storage/datastore/node-folder.ts';
+import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
+import { verifyBackup } from '../../../storage/datastore/verify.ts';
+import { driverHost } from '../../../storage/driver-host.ts';
+import { demandProtectable } from '../../../storage/protection-limit.ts';
+import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { volumeIdOf } from '../../../storage/volume-requests.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+import { mayStopTask } from '../../policy/task-access.ts';
+
+type RunParams = ParamsOf<typeof backupRun>;
+
+export function backupHandlers(table: HandlerTable, services: Services): void {
+  const { storage } = services;
+  table.onTask(backupRun, {
+    async check(params, call) {
+      if (params.stop) return stopBackups(services, call);
+      if (params.stdout)
+        throw new ParameterError({
+          stdout: msg('backup.noStdout')`backups cannot be written to standard output. Choose a storage`,
+        });
+      demandBackupRights(call, params);
+      const settings = backupSettings(params, storage);
+      const vmids = guestsToBackUp(services, params).map(({ vmid }) => vmid);
+      await storage.driver(settings.storage);
+      if (params.protected) {
+        const manages = call.can(`/storage/${settings.storage}`, ['Datastore.Allocate']);
+        await demandProtectable(storage, settings.storage, vmids, manages);
+      }
+      if (params['copy-to'] !== undefined)
+        await demandCopyable(services, { from: settings.storage, to: params['copy-to'] });
+      if (params.script !== undefined && !rehearsed(`approves the hook script '${params.script}'`))
+        await approveScript(services, params.script);
+    },
+    plan(params) {
+      for (const { vmid } of guestsToBackUp(services, params)) rehearsed(`backs up guest ${vmid}`);
+    },
+    run: async (params, task) => {
+      if (!params.stop) await runBackup(services, params, task);
+    },
+  });
+  table.on(backupDefaults, ({ storage: name }, call) => {
+    if (name !== undefined)
+      call.demand(`/storage/${name}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+    const retention = name === undefined ? undefined : storage.config(name).properties['prune-backups'];
+    return {
+      ...{ mode: 'snapshot', compress: 'zstd', storage: name ?? 'local', zstd: 0 },
+      ...{ ionice: 7, lockwait: 180, stopwait: 10, bwlimit: 0 },
+      ...(retention === undefined ? {} : { 'prune-backups': retention }),
+    };
+  });
+  table.on(backupConfig, async ({ volume }, call) => {
+    const { volid, storage: name } = volumeIdOf({ volume });
+    const file = parseVolumeName(parseVolumeId(volid).name);
+    const content = file.kind === 'image' ? 'images' : file.content;
+    // Before anything is looked at: who may not read it does not learn whether it is there.
+    const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
+    demandReadVolume(call, { storage: name, content, ...owner });
+    await storage.info(volid);
+    if (content !== 'backup')
+      throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
+    return withBackup(storage, volid, async (source) =>
+      isOfVm(source)
+        ? readVmConfig(source, call.signal)
+        : ((await readContainerConfig(source, 'pct.conf', call.signal)) ?? ''),
+    );
+  });
+  table.onTask(backupBootTest, {
+    async check({ volume, 'target-storage': place, script, 'screen-marker': onScreen }, call) {
+      if (script !== undefined && !call.isRoot)
+        throw new RyokanError(
+          'forbidden',
+          msg('access.rootParameter')`only root may use this option: ${'script'}`,
+        );
+      if (place !== undefined) call.demand(`/storage/${place}`, ['Datastore.AllocateSpace']);
+      const { vmid } = await backupVolume(services, volume, call);
+      call.demand(`/vms/${vmid}`, ['VM.Backup']);
+      if (onScreen !== undefined) await demandScreenReader();
+      if (script !== undefined && !rehearsed(`approves the hook script '${script}'`))
+        await approveScript(services, script);
+    },
+    plan: ({ volume }) => void rehearsed(`boots a temporary guest from '${volume}' and removes it`),
+    async run({ volume, 'target-storage': place, marker, script, timeout = 600, ...params }, task) {
+      const { vmid } = await backupVolume(services, volume);
+      const sign = { marker, screenMarker: params['screen-marker'], script };
+      await withBackup(storage, volume, (source) =>
+        bootTest(services, { volume, source, vmid, storage: place, ...sign, timeout }, task),
+      );
+    },
+  });
+  table.onTask(backupVerify, {
+    async check({ volume }, call) {
+      await backupVolume(services, volume, call);
+      if (isDeduplicated(volume)) return;
+      throw new RyokanError(
+        'unsupported',
+        msg('backup.noChecksums')`archives have no checksums to compare. Test them with 'vzdump boot-test'`,
+      );
+    },
+    plan: ({ volume }) => void rehearsed(`reads '${volume}'`),
+    async run({ volume }, task) {
+      const onProgress = (fraction: number) => task.progress(fraction);
+      const { upid, signal } = task;
+      const damaged = await withStoredBackup(storage, volume, (backup) =>
+        verifyBackup(backup, { upid, signal, onProgress }),
+      );
+      if (damaged.length === 0) return task.log(msg('backup.complete')`'${volume}' is complete`);
+      throw new RyokanError(
+        'failed',
+        msg(
+          'backup.verifyFailed',
+        )`the backup '${volume}' is damaged (${damaged.join(', ')}). Use another one, and back the guest up again`,
+      );
+    },
+  });
+  table.onTask(backupUnpackDisk, {
+    async check({ volume }, call) {
+      await backupVolume(services, volume, call);
+      if (isVmBackup(volume) && !isDeduplicated(volume)) return;
+      throw new RyokanError(
+        'parameter',
+        msg(
+          'backup.nothingToUnpack',
+        )`'${volume}' is not an archive of a VM. Its files can be read as they are`,
+      );
+    },
+    plan: ({ volume, disk }) => void rehearsed(`unpacks '${disk}' of '${volume}' for a while`),
+    async run({ volume, disk }, task) {
+      await unpackDisk(services.paths.run, await storage.path(volume), disk, task);
+    },
+  });
+  table.onTask(backupCopy, {
+    async check({ storage: from, target }, call) {
+      call.demand(`/storage/${target}`, ['Datastore.Allocate']);
+      await demandCopyable(services, { from, to: target });
+    },
+    plan: ({ storage: from, target }) => void rehearsed(`copies backups from '${from}' to '${target}'`),
+    run: ({ storage: from, target, vmid }, task) =>
+      copyBackups(
+        services,
+        { from, to: target, vmids: vmid === undefined ? undefined : new Set([vmid]) },
+        task,
+      ),
+  });
+  table.onTask(backupFetch, {
+    check: ({ storage: to }) => storage.demandContent(to, 'backup'),
+    async run({ storage: to, from, vmids, ...address }, task) {
+      const folder = new NodeFolder(address, task.signal);
+      // The nodes of a cluster share the keys of their storages.
+      const { store, paths, settings } = services;
+      const key = keyOf(driverHost({ store, paths, node: settings.node }, from));
+      const exclusive = () => Promise.reject(new Error('the other node writes there'));
+      const source = new BucketDatastore(folder, from, { prefix: '', key, exclusive });
+      const wish = { from, to, vmids: vmids === undefined ? undefined : vmidsIn(vmids) };
+      await copyFrom(services, source, wish, task).finally(() => folder.close());
+    },
+  });
+  pruneHandlers(table, services);
+}
+
+/** The backup, and whose it is; `call` has to be allowed to read it. */
+async function backupVolume(
+  { storage }: Services,
+  volume: string,
+  call?: Call,
+): Promise<{ readonly vmid: number }> {
+  const { volid, storage: name } = volumeIdOf({ volume });
+  const file = parseVolumeName(parseVolumeId(volid).name);
+  if (file.kind !== 'file' || file.content !== 'backup' || file.vmid === undefined)
+    throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
+  if (call) demandReadVolume(call, { storage: name, content: 'backup', vmid: file.vmid });
+  await storage.info(volid);
+  return { vmid: file.vmid };
+}
+
+function pruneHandlers(table: HandlerTable, { storage }: Services): void {
+  table.on(prunePreview, async ({ storage: name, type, vmid, ...params }) => {
+    const retention = retentionOf(storage, name, params['prune-backups']);
+    const marked = await markedBackups(storage, name, retention, { type, vmid });
+    return marked.map(({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
+      ...{ volid, ctime, mark, type: kind },
+      ...(owner === undefined ? {} : { vmid: owner }),
+    }));
+  });
+  table.onTask(pruneMethod, {
+    check({ storage: name, vmid, ...params }, call) {
+      demandPruneRights(call, name, vmid);
+      retentionOf(storage, name, params['prune-backups']);
+    },
+    async plan({ storage: name, type, vmid, ...params }) {
+      const retention = retentionOf(storage, name, params['prune-backups']);
+      for (const { volid, mark } of await markedBackups(storage, name, retention, { type, vmid }))
+        if (mark === 'remove') rehearsed(`removes '${volid}'`);
+    },
+    async run({ storage: name, type, vmid, ...params }, task) {
+      const retention = retentionOf(storage, name, params['prune-backups']);
+      await pruneBackups(storage, name, retention, { type, vmid }, task);
+      await freeSpace(storage, name, task);
+    },
+  });
+}
+
+/** Administrators of the storage, and those who may back up the one guest that is meant. */
+function demandPruneRights(call: Call, storage: string, vmid: number | undefined): void {
+  if (vmid === undefined || call.can(`/storage/${storage}`, ['Datastore.Allocate']))
+    return call.demand(`/storage/${storage}`, ['Datastore.Allocate']);
+  call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+  call.demand(`/vms/${vmid}`, ['VM.Backup']);
+}
+
+/** The rules of the public API; of all guests or a pool those are left out that the caller may not back up. */
+export function demandBackupRights(call: Call, params: Omit<RunParams, 'node'>): void {
+  for (const key of ['tmpdir', 'dumpdir', 'script', 'job-id'] as const) {
+    if (params[key] !== undefined && !call.isRoot)
+      throw new RyokanError('forbidden', msg('access.rootParameter')`only root may use this option: ${key}`);
+  }
+  for (const key of ['bwlimit', 'ionice', 'performance'] as const)
+    if (params[key] !== undefined) call.demand('/', ['Sys.Modify']);
+  const storage = `/storage/${params.storage ?? 'local'}`;
+  call.demand(storage, ['Datastore.AllocateSpace']);
+  if (params['copy-to'] !== undefined) call.demand(`/storage/${params['copy-to']}`, ['Datastore.Allocate']);
+  if (params['prune-backups'] !== undefined) call.demand(storage, ['Datastore.Allocate']);
+  const scratch = /(?:^|,)storage=([^,]+)/.exec(params.fleecing ?? '')?.[1];
+  if (scratch !== undefined) call.demand(`/storage/${scratch}`, ['Datastore.AllocateSpace']);
+  if (params.pool !== undefined) call.demand(`/pool/${params.pool}`, ['VM.Backup']);
+  else for (const vmid of vmidsIn(params.vmid)) call.demand(`/vms/${vmid}`, ['VM.Backup']);
+}
+
+/** How long the end of stopped backups is waited for (ms). */
+const stopPatience = 15_000;
+
+async function stopBackups({ tasks }: Services, call: Call): Promise<void> {
+  const { rows } = tasks.list({ source: 'active', typefilter: 'vzdump' });
+  const stopped = rows.filter((row) => mayStopTask(call, row));
+  for (const { upid } of stopped) await tasks.stop(upid);
+  const patience = AbortSignal.timeout(stopPatience);
+  await Promise.allSettled(stopped.map(({ upid }) => tasks.wait(upid, patience)));
+}

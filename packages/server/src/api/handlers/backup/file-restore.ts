@@ -1,0 +1,67 @@
+/** Single files in backups. Who may read the backup may read what is in it. */
+
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { fileRestoreDownload, fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
+import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import {
+  type BackupEntry,
+  listPlace,
+  type PlaceInBackup,
+  savePlace,
+} from '../../../backup/files/backup-files.ts';
+import { withBackup } from '../../../backup/restore/source.ts';
+import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { volumeIdOf } from '../../../storage/volume-requests.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { FileReply } from '../../dispatcher.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+
+const letters = { disk: 'v', folder: 'd', file: 'f', link: 'l', other: 'f' } as const satisfies Record<
+  BackupEntry['type'],
+  string
+>;
+
+export function fileRestoreHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { paths, storage: manager } = services;
+  table.on(fileRestoreList, async (params, call) => {
+    const place = decoded(params.filepath);
+    const entries = await inBackup(params, call, (what) => listPlace(paths, what));
+    return entries.map(({ name, type, size, time }) => ({
+      filepath: encoded(place === '' ? name : `${place}/${name}`),
+      ...{ text: name, type: letters[type], leaf: type !== 'disk' && type !== 'folder', size },
+      ...(time === undefined ? {} : { mtime: time }),
+    }));
+  });
+  table.on(fileRestoreDownload, async ({ tar = false, ...params }, call) => {
+    const { file, fileName } = await inBackup(params, call, (what) => savePlace(paths, what, tar));
+    return new FileReply(file, fileName);
+  });
+
+  async function inBackup<T>(
+    params: { readonly storage: string; readonly volume: string; readonly filepath: string },
+    call: Call,
+    work: (what: PlaceInBackup) => Promise<T>,
+  ): Promise<T> {
+    const { volid, storage } = volumeIdOf(params);
+    const file = parseVolumeName(parseVolumeId(volid).name);
+    if (file.kind !== 'file' || file.content !== 'backup')
+      throw new RyokanError('parameter', msg('backup.notBackup')`'${volid}' is not a backup`);
+    const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
+    demandReadVolume(call, { storage, content: 'backup', ...owner });
+    await manager.info(volid);
+    const place = decoded(params.filepath);
+    return withBackup(manager, volid, (backup) => work({ backup, place, signal: call.signal }));
+  }
+}
+
+const encoded = (path: string): string => Buffer.from(path).toString('base64');
+
+function decoded(text: string): string {
+  if (text === '/') return '';
+  const path = Buffer.from(text, 'base64')
+    .toString('utf8')
+    .replace(/^\/+|\/+$/g, '');
+  if (!path.includes('\0') && !path.split('/').some((part) => part === '..' || part === '.')) return path;
+  throw new ParameterError({ filepath: msg('backup.badPath')`not a path in a backup` });
+}

@@ -1,0 +1,178 @@
+/** Restores: who may make a guest of which backup, and which guest may be replaced by one. */
+import { stat } from 'node:fs/promises';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readContainerConfig, readVmConfig } from '../../../backup/restore/read-config.ts';
+import { type BackupSource, isOfVm, withBackup } from '../../../backup/restore/source.ts';
+import { configFromBackup } from '../../../backup/vm/disk-map.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import { type ConfigProperties, salvageConfigFile } from '../../../guests/core/config/config-file.ts';
+import {
+  claimGuest,
+  demandUnlocked,
+  type GuestType,
+  guestOwner,
+  salvageGuest,
+} from '../../../guests/core/guest-store.ts';
+import { storagesIn } from '../../../guests/core/owned-volumes.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { lxcKind } from '../../../guests/lxc/kind.ts';
+import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { demandReadVolume } from '../../../storage/volume-access.ts';
+import type { UndoRecord } from '../../../tasks/node-db.ts';
+import type { Call } from '../../handler-table.ts';
+import { demandPoolUse } from '../../policy/pool-access.ts';
+import { demandOn, demandSpace } from '../../policy/qemu-permissions.ts';
+import { demandVmidFree } from '../../policy/vmid-access.ts';
+
+export interface RestoreParams {
+  readonly vmid: number;
+  /** Volume id; for root@pam also a path. */
+  readonly archive: string;
+  readonly storage?: string | undefined;
+  readonly pool?: string | undefined;
+  readonly force?: boolean | undefined;
+}
+
+/** Claims the VMID, or makes sure that its guest may be replaced. `demandConfig`: rights for what the backup's guest has. */
+export async function checkRestore(
+  services: Services,
+  type: GuestType,
+  params: RestoreParams,
+  call: Call,
+  demandConfig: (properties: ConfigProperties) => void,
+): Promise<UndoRecord[]> {
+  const { vmid, archive, storage, pool, force } = params;
+  const { store, settings } = services;
+  const owner = guestOwner(store, vmid);
+  const replaces = owner !== undefined && force === true;
+  if (!(replaces && call.can(`/vms/${vmid}`, ['VM.Backup']))) {
+    const place = { path: `/vms/${vmid}`, pool: pool === undefined ? undefined : `/pool/${pool}` };
+    demandOn(call, place, ['VM.Allocate']);
+  }
+  demandPoolUse(services, call, pool);
+  await demandArchive(services, archive, call);
+  const properties = await withBackup(services.storage, archive, (source) => configIn(source, type, call));
+  demandConfig(properties);
+  const kind = type === 'qemu' ? qemuKind : lxcKind;
+  const places = storage === undefined ? storagesIn(properties, kind) : [storage];
+  if (storage === undefined) demandPresent(services, places);
+  demandSpace(call, ...places);
+  for (const one of places) services.storage.demandContent(one, kind.content);
+  if (replaces) {
+    demandReplaceable(services, type, vmid, owner);
+    rehearsed(`replaces ${kind.label} ${vmid} and its disks by the backup '${archive}'`);
+    return [];
+  }
+  await demandVmidFree(services, call, vmid);
+  await claimGuest(store, type, settings.node, vmid, call.user);
+  rehearsed(`restores '${archive}'`);
+  return [{ name: 'guest.remove-claim', args: { vmid } }];
+}
+
+/** The backup is there, and the caller may read it. */
+async function demandArchive(
+  { storage }: Services,
+  archive: string,
+  call: Pick<Call, 'isRoot' | 'can' | 'demand'>,
+): Promise<void> {
+  if (archive === '-') {
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'backup.noStdin',
+      )`Reading a backup from standard input is not supported. Specify a file or a volume`,
+    );
+  }
+  if (archive.startsWith('/')) {
+    if (!call.isRoot)
+      throw new RyokanError('forbidden', msg('backup.rootPath')`only root can restore a file by its path`);
+    if (!(await stat(archive).catch(() => undefined))?.isFile())
+      throw new RyokanError('not-found', msg('backup.noFile')`The backup '${archive}' does not exist`);
+    return;
+  }
+  const volume = await storage.info(archive);
+  demandReadVolume(call, { ...volume, storage: parseVolumeId(archive).storage });
+  if (volume.content !== 'backup')
+    throw new RyokanError('parameter', msg('backup.notBackup')`'${archive}' is not a backup`);
+}
+
+async function configIn(
+  source: BackupSource,
+  type: GuestType,
+  call: Pick<Call, 'signal'>,
+): Promise<ConfigProperties> {
+  const isVm = isOfVm(source);
+  if (isVm !== (type === 'qemu')) {
+    throw new RyokanError(
+      'parameter',
+      isVm
+        ? msg('backup.ofVm')`This is the backup of a VM. Restore it with qmrestore`
+        : msg('backup.ofContainer')`This is the backup of a container. Restore it with pct restore`,
+    );
+  }
+  if (isVm) return configFromBackup(await readVmConfig(source, call.signal)).properties;
+  const text = (await readContainerConfig(source, 'pct.conf', call.signal)) ?? '';
+  return salvageConfigFile(text).file.properties;
+}
+
+/** Backups come from other clusters, too. */
+function demandPresent({ storage }: Services, places: readonly string[]): void {
+  const known = new Set(storage.configs().map((one) => one.storage));
+  const missing = places.find((one) => !known.has(one));
+  if (missing === undefined) return;
+  throw new ParameterError({
+    storage: msg(
+      'backup.originalStorageMissing',
+    )`the disks in the backup were on storage '${missing}', which does not exist here. Choose a storage for them`,
+  });
+}
+
+/** The storages that a restore fills: the chosen one, or those on which the guest had its disks. */
+export async function restoredTo(
+  source: BackupSource,
+  type: GuestType,
+  chosen: string | undefined,
+  task: Pick<Call, 'signal'>,
+): Promise<string[]> {
+  if (chosen !== undefined) return [chosen];
+  return storagesIn(await configIn(source, type, task), type === 'qemu' ? qemuKind : lxcKind);
+}
+
+function demandReplaceable(
+  services: Services,
+  type: GuestType,
+  vmid: number,
+  owner: { readonly type: GuestType; readonly node: string },
+): void {
+  const { store, settings, paths } = services;
+  const label = type === 'qemu' ? 'VM' : 'CT';
+  const refuse = (text: ReturnType<ReturnType<typeof msg>>) => new RyokanError('state', text);
+  if (owner.type !== type || owner.node !== settings.node) {
+    throw refuse(
+      msg(
+        'backup.otherGuest',
+      )`unable to restore ${label} ${vmid}: the ID belongs to another type of guest or to a guest of another node. Choose another ID`,
+    );
+  }
+  const { properties } = salvageGuest(store, type, settings.node, vmid).file;
+  demandUnlocked(properties, type);
+  const kind = type === 'qemu' ? qemuKind : lxcKind;
+  if (kind.isRunning(paths, vmid))
+    throw refuse(
+      msg(
+        'backup.replaceRunning',
+      )`unable to restore ${label} ${vmid} - ${label} ${vmid} is running. Stop it first`,
+    );
+  if (properties.protection === '1')
+    throw refuse(
+      msg(
+        'backup.replaceProtected',
+      )`unable to restore ${label} ${vmid} - protection mode enabled. Remove the protection first`,
+    );
+  if (properties.template === '1')
+    throw refuse(
+      msg('backup.replaceTemplate')`unable to restore ${label} ${vmid} - it is a template. Choose another ID`,
+    );
+}

@@ -1,0 +1,211 @@
+/** /cluster/config: founding, joining and leaving a cluster. Tasks run in a worker, all else in the daemon. */
+import { createHash } from 'node:crypto';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import {
+  clusterAddNode,
+  clusterAdmit,
+  clusterApiVersion,
+  clusterConfigIndex,
+  clusterIsFormer,
+  clusterJoinInfo,
+  clusterJoinToken,
+  clusterNodes,
+  clusterPreview,
+  clusterQdevice,
+  clusterRemoveNode,
+  clusterRenewCertificate,
+  clusterStanding,
+  clusterTotem,
+  clusterVoters,
+} from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { renewSharedKeys } from '../../../access/auth/cluster-keys.ts';
+import { demandJoinToken, makeJoinToken } from '../../../cluster/join-token.ts';
+import {
+  clientPort,
+  hostOf,
+  type Members,
+  membersPath,
+  peerPort,
+  votersOf,
+} from '../../../cluster/members-document.ts';
+import { quorumLoss } from '../../../cluster/quorum.ts';
+import { nodeAddress, urlHost } from '../../../host/node-settings.ts';
+import { apiVersion as productVersion } from '../../../host/version.ts';
+import { reach } from '../../../node/join/port-probe.ts';
+import { joinApiVersion } from '../../../node/join/preflight.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { childrenOf } from '../../directory.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+export function clusterConfigHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { membership, settings, store, certificate, paths, peers } = services;
+  const rows = () => nodeRows(membership.members);
+  table.on(clusterConfigIndex, () => childrenOf(clusterConfigIndex, 'subdir'));
+  table.on(clusterApiVersion, () => joinApiVersion);
+  table.on(clusterNodes, () =>
+    rows().map(({ name, nodeid, votes, address }) => ({
+      ...{ node: name, name, nodeid: String(nodeid) },
+      ...{ quorum_votes: String(votes), ring0_addr: address },
+    })),
+  );
+  table.on(clusterJoinInfo, ({ node = settings.node }) => {
+    const members = demandMembers(membership.members);
+    if (!members.nodes[node])
+      throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
+    return {
+      config_digest: createHash('sha1')
+        .update(store.get(membersPath)?.text ?? '')
+        .digest('hex'),
+      preferred_node: node,
+      nodelist: rows().map(({ name, nodeid, votes, address, fingerprint }) => ({
+        ...{ name, nodeid, quorum_votes: votes, ring0_addr: address },
+        ...{ pve_addr: address, pve_fp: fingerprint },
+      })),
+      totem: totem(members),
+    };
+  });
+  table.on(clusterTotem, () => (membership.members ? totem(membership.members) : {}));
+  table.on(clusterVoters, async () => {
+    if (!membership.members) return [];
+    const loss = quorumLoss(paths);
+    if (loss) throw loss;
+    return (await membership.etcdMembers()).map(({ name, isLearner }) => ({
+      name,
+      started: name !== '' && !isLearner ? 1 : 0,
+    }));
+  });
+  table.on(clusterQdevice, async () => {
+    const witness = membership.members && (await witnessOf(membership.members));
+    if (!witness) return {};
+    return {
+      ...{ Model: 'etcd', 'QNetd host': `${urlHost(witness.address)}:${clientPort}` },
+      State: witness.online ? 'Connected' : 'Connect failed',
+    };
+  });
+  table.on(clusterJoinToken, async () => {
+    demandMembers(membership.members);
+    const hostname = hostOf({ address: nodeAddress(settings), port: settings.port });
+    return { token: await makeJoinToken(store), hostname, fingerprint: certificate.fingerprint };
+  });
+  table.on(clusterAddNode, (params) => admit(services, params));
+  table.on(clusterAdmit, ({ 'join-token': token, ...params }) => {
+    demandJoinToken(store, token);
+    return admit(services, params);
+  });
+  table.on(clusterPreview, async ({ 'join-token': token, addresses, port = 8006 }) => {
+    demandJoinToken(store, token);
+    const { name } = demandMembers(membership.members);
+    return {
+      ...{ cluster: name, node: settings.node, version: productVersion.product, apiversion: joinApiVersion },
+      time: Date.now(),
+      members: store.get(membersPath)?.text ?? '',
+      documents: previewed.flatMap((prefix) => store.list(prefix).map(({ path, text }) => ({ path, text }))),
+      unreachable: await unreachable(splitList(addresses), port === 0 ? [] : [port]),
+    };
+  });
+  table.on(clusterIsFormer, ({ authority }) => (membership.hasRemoved(authority) ? 1 : 0));
+  table.on(clusterStanding, async (): Promise<ResultOf<typeof clusterStanding>> => {
+    const { members, removed, notUpToDate } = membership;
+    if (!members) return { state: 'alone', behind: [] };
+    const cluster = members.name;
+    if (removed !== undefined) return { state: 'removed', cluster, removed, behind: [] };
+    const witness = await witnessOf(members);
+    return { state: 'member', cluster, ...(witness ? { witness } : {}), behind: notUpToDate };
+  });
+  table.on(
+    clusterRenewCertificate,
+    async () => {
+      await membership.renewCertificate();
+      return null;
+    },
+    { plan: () => membership.demandMember() },
+  );
+  table.on(
+    clusterRemoveNode,
+    async ({ node, 'with-guests': withGuests }) => {
+      // Nodes that are off learn of it when they are back.
+      const offline = peers.offline();
+      await membership.remove(node, withGuests ? 'left' : 'removed', (name) => !offline.includes(name));
+      await renewSharedKeys(services.store);
+      return null;
+    },
+    { plan: ({ node }) => membership.demandRemovable(node) },
+  );
+}
+
+/** Documents that those of a joining node must fit in. None of them holds a secret. */
+const previewed = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
+
+/** Ports of a machine that do not answer from here: those of its API and of etcd, which may not run yet. */
+async function unreachable(addresses: readonly string[], ports: readonly number[]): Promise<string[]> {
+  const places = addresses.flatMap((host) => [...ports, peerPort].map((port) => ({ host, port })));
+  const times = await Promise.all(places.map(({ host, port }) => reach(host, port)));
+  return places.filter((_place, index) => times[index] === undefined).map(hostAndPort);
+}
+
+const hostAndPort = ({ host, port }: { readonly host: string; readonly port: number }): string =>
+  `${urlHost(host)}:${port}`;
+
+type AdmitParams = Omit<ParamsOf<typeof clusterAdmit>, 'join-token'>;
+
+async function admit(
+  { membership }: DaemonServices,
+  params: AdmitParams,
+): Promise<ResultOf<typeof clusterAdmit>> {
+  const {
+    node: name,
+    new_node_ip: address,
+    port = 8006,
+    fingerprint = '',
+    authority,
+    witness,
+    force,
+  } = params;
+  const { 'public-key': publicKey, 'second-ip': address1 } = params;
+  if (!address || !authority || !publicKey || (!fingerprint && !witness))
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'cluster.foreignNode',
+      )`Only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
+    );
+  // The others start anew once, for the new node as well.
+  if (force && membership.hasOther(name, authority)) await membership.remove(name, 'removed', () => false);
+  const { endpoints, ...admission } = await membership.admit({
+    ...{ name, address, port, fingerprint, authority, publicKey, isWitness: witness === true },
+    ...(address1 === undefined ? {} : { address1 }),
+  });
+  return { corosync_authkey: '', corosync_conf: '', warnings: [], ...admission, endpoints: [...endpoints] };
+}
+
+function demandMembers(members: Members | undefined): Members {
+  if (members) return members;
+  throw new RyokanError(
+    'state',
+    msg('cluster.notMember')`This node is not part of a cluster. Create one with 'pvecm create NAME'`,
+  );
+}
+
+async function witnessOf(members: Members) {
+  const { witness } = members;
+  if (!witness) return undefined;
+  const { name, address } = witness;
+  const votes = votersOf(members).includes(name) ? 1 : 0;
+  // Without a vote it runs no etcd that could answer.
+  const time = votes === 0 ? undefined : await reach(address, clientPort, true);
+  return { name, address, votes, online: time === undefined ? 0 : 1 } as const;
+}
+
+const totem = ({ name, version }: Members) => ({ cluster_name: name, config_version: String(version) });
+
+function nodeRows(members: Members | undefined) {
+  if (!members) return [];
+  const voters = votersOf(members);
+  return Object.entries(members.nodes).map(([name, { id, address, fingerprint }]) => ({
+    ...{ name, nodeid: id, address, fingerprint },
+    votes: voters.includes(name) ? 1 : 0,
+  }));
+}

@@ -1,0 +1,42 @@
+/** How the members of etcd are, and what nodes do when the cluster's configuration was restored. */
+import { clusterFollow, clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
+import type { MemberHealth } from '../../../cluster/etcd/health.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+export function clusterHealthHandlers(table: HandlerTable, { care, membership }: DaemonServices): void {
+  table.on(clusterHealth, async () => {
+    const members = await care.look();
+    const leader = leaderOf(members);
+    return {
+      quorate: members.length === 0 || leader !== undefined ? (1 as const) : (0 as const),
+      ...(leader === undefined ? {} : { leader }),
+      members: members.map(memberRow),
+    };
+  });
+  table.on(clusterFollow, async ({ node, time }) => {
+    await membership.follow(node, time);
+    return null;
+  });
+}
+
+/** The one that a majority follows. */
+function leaderOf(members: readonly MemberHealth[]): string | undefined {
+  const leads = ({ state }: MemberHealth) =>
+    state !== undefined &&
+    members.filter((other) => other.state?.leader === state.id).length > members.length / 2;
+  return members.find(leads)?.name;
+}
+
+function memberRow({ name, failure, state }: MemberHealth) {
+  if (!state) return { name, online: 0 as const, ...(failure === undefined ? {} : { failure }) };
+  const { isLearner, version, roundTrip, fsync, size, used, quota, certificateExpiry } = state;
+  return {
+    ...{ name, online: 1 as const, vote: isLearner ? (0 as const) : (1 as const), version },
+    ...{ 'round-trip': rounded(roundTrip), size, used, quota },
+    ...(fsync === undefined ? {} : { fsync: rounded(fsync) }),
+    ...(certificateExpiry === undefined ? {} : { 'certificate-expiry': certificateExpiry }),
+  };
+}
+
+const rounded = (milliseconds: number): number => Math.round(milliseconds * 100) / 100;

@@ -1,0 +1,154 @@
+/** Version, resources, tasks of the datacenter, next free VMID, options, live events. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import {
+  backupInfoIndex,
+  clusterEvents,
+  clusterIndex,
+  clusterLog,
+  clusterNextid,
+  clusterOptionsGet,
+  clusterOptionsSet,
+  clusterResources,
+  clusterStatus,
+  clusterTasks,
+  nodeNews,
+  nodeResources,
+  rootIndex,
+  version,
+} from '@ryokan/api/methods/cluster/cluster.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { datacenterOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
+import {
+  changeOptions,
+  type Options,
+  readOptions,
+} from '../../../config-store/documents/options-document.ts';
+import { knownTags } from '../../../guests/core/config/tag-rules.ts';
+import { guestOwner } from '../../../guests/core/guest-store.ts';
+import { leftoverVolumes } from '../../../guests/core/leftover-volumes.ts';
+import { unusedVmid } from '../../../guests/core/next-vmid.ts';
+import { nodeAddress } from '../../../host/node-settings.ts';
+import { apiVersion } from '../../../host/version.ts';
+import { NodeFeed } from '../../../status/node-feed.ts';
+import { shownTo } from '../../../status/resources.ts';
+import type { TaskRow } from '../../../tasks/tasks.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { childrenOf } from '../../directory.ts';
+import { StreamReply } from '../../dispatcher.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { maySeeTask, taskRow, visibleTasks } from '../../policy/task-access.ts';
+
+/** What every login may read, because the interface needs it. A proxy's URL, for one, can hold a password. */
+const openOptions: ReadonlySet<string> = new Set([
+  'console',
+  'keyboard',
+  'language',
+  'next-id',
+  'tag-style',
+  'user-tag-access',
+]);
+/** Options are kept as text; some are numbers to clients. */
+const typed = (options: Options) =>
+  Object.fromEntries(
+    Object.entries(options).map(([key, value]) => [key, numeric.has(key) ? Number(value) : value]),
+  );
+const numeric: ReadonlySet<string> = new Set(['hsts', 'max_workers', 'migration_unsecure']);
+
+export function clusterHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { events, resources, settings, store, tasks } = services;
+  table.on(version, () => ({ ...apiVersion, console: 'html5' }));
+  table.on(rootIndex, () => childrenOf(rootIndex, 'subdir'));
+  table.on(clusterIndex, () => childrenOf(clusterIndex, 'name'));
+  table.on(clusterResources, ({ type }, call) => resources.answer(call, type));
+  table.on(clusterTasks, (_params, call) => {
+    const { rows } = tasks.list({ source: 'all', limit: shownTasks, ...visibleTasks(call, settings.node) });
+    const others = services.peers.tasks().filter((row) => maySeeTask(call, row));
+    if (others.length === 0) return rows.map(taskRow);
+    return [...rows, ...others].sort(byState).slice(0, shownTasks).map(taskRow);
+  });
+  logHandlers(table, services);
+  table.on(clusterNextid, async ({ vmid }) => {
+    if (vmid !== undefined) {
+      const owner = guestOwner(store, vmid);
+      if (owner)
+        throw new ParameterError({
+          vmid: msg('guest.vmidTaken')`${owner.type === 'qemu' ? 'VM' : 'CT'} ${vmid} already exists`,
+        });
+      if ((await leftoverVolumes(services.storage, vmid)).length > 0)
+        throw new ParameterError({
+          vmid: msg(
+            'approval.vmidTaken',
+          )`VMID ${vmid} is not free: an earlier guest has left disks under it.`,
+        });
+      return String(vmid);
+    }
+    return String(await unusedVmid(services));
+  });
+  const feed = new NodeFeed({
+    ...{ node: settings.node, events, resources },
+    recentTasks: (limit) => tasks.list({ source: 'all', limit }).rows,
+  });
+  table.on(nodeResources, (_params, call) =>
+    resources
+      .own()
+      .map((row) => shownTo(call, row))
+      .filter((row) => row !== undefined),
+  );
+  table.on(nodeNews, () => new StreamReply(feed.stream()) as never);
+  table.on(clusterStatus, () => statusRows(services));
+  table.on(clusterOptionsGet, (_params, call) => {
+    const { options, digest } = readOptions(store, datacenterOptionsPath);
+    const tags = { 'allowed-tags': knownTags(store) };
+    if (call.can('/', ['Sys.Audit'])) return { ...typed(options), ...tags, digest };
+    return {
+      ...Object.fromEntries(Object.entries(options).filter(([key]) => openOptions.has(key))),
+      ...tags,
+    };
+  });
+  table.on(clusterOptionsSet, async ({ delete: removed, digest, ...set }, call) => {
+    await changeOptions(store, datacenterOptionsPath, { set, delete: removed, digest }, call.user);
+    return null;
+  });
+  table.on(clusterEvents, ({ task }, call) => {
+    const { user, session, remote } = call;
+    const follow = (onLines: (data: unknown) => void) =>
+      task === undefined ? undefined : services.peers.followLog(task, { user, session, remote }, onLines);
+    return new StreamReply(events.stream(call, task, follow)) as never;
+  });
+}
+
+/** Rows of /cluster/tasks. */
+const shownTasks = 50;
+
+/** Running ones first, then the newest. */
+const byState = (a: TaskRow, b: TaskRow): number =>
+  Number(b.endtime === undefined) - Number(a.endtime === undefined) || b.starttime - a.starttime;
+
+async function statusRows({ settings, membership, peers, quorum }: DaemonServices) {
+  const row = (name: string, ip: string, nodeid: number) => ({
+    ...{ id: `node/${name}`, type: 'node' as const, name, ip, level: '', nodeid },
+    ...{ local: name === settings.node ? 1 : 0, online: peers.isOnline(name) ? 1 : 0 },
+  });
+  const { members } = membership;
+  if (!members) return [row(settings.node, nodeAddress(settings), 0)];
+  const nodes = Object.entries(members.nodes);
+  const cluster = {
+    ...{ id: 'cluster', type: 'cluster' as const, name: members.name, version: members.version },
+    ...{ nodes: nodes.length, quorate: (await quorum.hasQuorum()) ? 1 : 0 },
+  };
+  return [cluster, ...nodes.map(([name, { address, id }]) => row(name, address, id))];
+}
+
+function logHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { settings } = services;
+  table.on(clusterLog, ({ max = 50 }, call) => {
+    const lines = services.clusterLog.lines(max, call.can('/', ['Sys.Syslog']) ? undefined : call.user);
+    return lines.map((line) => ({
+      ...line,
+      id: `${line.uid}:${settings.node}`,
+      pid: String(line.pid),
+      node: settings.node,
+    }));
+  });
+  table.on(backupInfoIndex, () => childrenOf(backupInfoIndex, 'subdir'));
+}

@@ -1,0 +1,57 @@
+/**
+ * Whether a guest's rules hold now, for people: switches, network devices, what is broken, what the kernel cannot do.
+ */
+
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { guestFirewall as methods } from '@ryokan/api/methods/firewall/firewall.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
+import { isEnabled } from '../../../network/firewall/compile-chain.ts';
+import { documentProblems } from '../../../network/firewall/document.ts';
+import { clusterFirewall, guestFirewall, readDocument } from '../../../network/firewall/documents.ts';
+import { type FirewallState, firewallState, guardedNetDevices } from '../../../network/firewall/guard.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+
+export function guestFirewallStatus(
+  { store, paths }: DaemonServices,
+  vmid: number,
+): ResultOf<typeof methods.status> {
+  const own = readDocument(store, guestFirewall(vmid));
+  const state = firewallState(paths);
+  const found = [
+    ...(state.failure === undefined ? [] : [state.failure]),
+    ...state.problems.filter((one) => one.vmid === vmid || one.vmid === 0).map(({ text }) => text),
+    // Of a guest that does not run, or whose firewall is off, nothing has been compiled.
+    ...documentProblems(own).map(
+      ({ line, text }) => msg('firewall.problemInLine')`${guestFirewall(vmid)} line ${line}: ${text}`,
+    ),
+  ];
+  return {
+    datacenter: isEnabled(readDocument(store, clusterFirewall)) ? 1 : 0,
+    guest: isEnabled(own) ? 1 : 0,
+    cards: guardedNetDevices(paths, vmid).map(({ key }) => key),
+    ...withTexts({ problems: unique(found), notes: notesOf(state) }),
+  };
+}
+
+const unique = (texts: readonly AnyText[]): AnyText[] => [
+  ...new Map(texts.map((text) => [String(text), text])).values(),
+];
+
+function notesOf({ features, log }: FirewallState): AnyText[] {
+  return [
+    ...(features?.reject === false
+      ? [
+          msg(
+            'firewall.noReject',
+          )`REJECT acts as DROP: the kernel of this node does not have nft_reject_bridge`,
+        ]
+      : features
+        ? [
+            msg(
+              'firewall.rejectOutboundOnly',
+            )`REJECT acts as DROP for inbound packets: on a bridge, the kernel can only reject packets that a guest sends`,
+          ]
+        : []),
+    ...(log === undefined ? [] : [log]),
+  ];
+}

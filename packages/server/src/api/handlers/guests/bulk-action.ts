@@ -1,0 +1,184 @@
+/** Handlers for actions on many guests of the cluster. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import {
+  bulkGuestIndex,
+  bulkIndex,
+  bulkMigrate,
+  bulkShutdown,
+  bulkStart,
+  bulkSuspend,
+  nodeMigrateall,
+  nodeSuspendall,
+} from '@ryokan/api/methods/guests/bulk-action.ts';
+import { haBalance, haRebalance } from '@ryokan/api/methods/ha/ha-status.ts';
+import type { Privilege } from '@ryokan/api/privileges.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { callOwnNode } from '../../../cluster/rpc/local-call.ts';
+import { actOnGuests, type BulkAction } from '../../../guests/bulk-action.ts';
+import { guestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { childrenOf } from '../../directory.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+
+/** The caller must have the privilege over each guest named, or with none named over all. */
+function demandGuests(call: Call, vms: readonly number[] | undefined, privilege: Privilege): void {
+  if (!vms) return call.demand('/', [privilege]);
+  for (const vmid of vms) call.demand(`/vms/${vmid}`, [privilege]);
+}
+
+const migrateTo = (
+  target: string,
+  {
+    online = true,
+    ...options
+  }: { readonly online?: boolean | undefined; readonly 'with-local-disks'?: boolean | undefined },
+  workers: number,
+): BulkAction => ({
+  workers,
+  concerns: () => true,
+  request: ({ type }, isRunning) => ({
+    path: 'migrate',
+    params: {
+      target,
+      ...(type === 'lxc'
+        ? { restart: isRunning && online }
+        : { online: isRunning && online, 'with-local-disks': options['with-local-disks'] === true }),
+    },
+  }),
+});
+
+const suspend = (params: Readonly<Record<string, string | boolean>>, workers: number): BulkAction => ({
+  workers,
+  concerns: (isRunning) => isRunning,
+  request: ({ type }) => (type === 'lxc' ? undefined : { path: 'status/suspend', params }),
+});
+
+export function bulkActionHandlers(table: HandlerTable, services: Services): void {
+  const { store, membership } = services;
+  const chosen = (vms: readonly number[] | undefined) => vms ?? [...usedVmids(store)].sort((a, b) => a - b);
+  const demandTarget = (target: string) => {
+    if (!membership.members?.nodes[target])
+      throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
+  };
+  table.onTask(bulkStart, {
+    check: ({ vms }, call) => demandGuests(call, vms, 'VM.PowerMgmt'),
+    run: ({ vms, timeout, ...params }, task) => {
+      const action: BulkAction = {
+        workers: workersOf(params, 4),
+        concerns: (isRunning) => !isRunning,
+        request: ({ type }) => ({
+          path: 'status/start',
+          params: { ...(type === 'qemu' && timeout !== undefined ? { timeout } : {}) },
+        }),
+      };
+      return actOnGuests(services, chosen(vms), action, task);
+    },
+  });
+  table.onTask(bulkShutdown, {
+    check: ({ vms }, call) => demandGuests(call, vms, 'VM.PowerMgmt'),
+    run: ({ vms, timeout = 180, 'force-stop': forceStop = true, ...params }, task) => {
+      const action: BulkAction = {
+        workers: workersOf(params, 4),
+        concerns: (isRunning) => isRunning,
+        request: () => ({ path: 'status/shutdown', params: { timeout, forceStop } }),
+      };
+      return actOnGuests(services, chosen(vms), action, task);
+    },
+  });
+  table.onTask(bulkSuspend, {
+    check: ({ vms, statestorage }, call) => {
+      demandGuests(call, vms, 'VM.PowerMgmt');
+      if (statestorage !== undefined) call.demand(`/storage/${statestorage}`, ['Datastore.AllocateSpace']);
+    },
+    run: ({ vms, 'to-disk': todisk = false, statestorage, ...params }, task) => {
+      const options = { todisk, ...(statestorage === undefined ? {} : { statestorage }) };
+      return actOnGuests(services, chosen(vms), suspend(options, workersOf(params, 4)), task);
+    },
+  });
+  const ofNode = (vms: string | undefined, node: string) =>
+    chosen(listOf(vms)).filter((vmid) => guestOwner(store, vmid)?.node === node);
+  table.onTask(nodeSuspendall, {
+    check: ({ vms }, call) => demandGuests(call, listOf(vms), 'VM.PowerMgmt'),
+    run({ vms, node, ...params }, task) {
+      const isVm = (vmid: number) => vms !== undefined || guestOwner(store, vmid)?.type === 'qemu';
+      return actOnGuests(services, ofNode(vms, node).filter(isVm), suspend({}, workersOf(params, 4)), task);
+    },
+  });
+  const elsewhere = (vmids: readonly number[], target: string) =>
+    vmids.filter((vmid) => guestOwner(store, vmid)?.node !== target);
+  table.onTask(bulkMigrate, {
+    check: ({ vms, target }, call) => {
+      demandGuests(call, vms, 'VM.Migrate');
+      demandTarget(target);
+    },
+    run: ({ vms, target, ...params }, task) =>
+      actOnGuests(
+        services,
+        elsewhere(chosen(vms), target),
+        migrateTo(target, params, workersOf(params, 1)),
+        task,
+      ),
+  });
+  table.onTask(nodeMigrateall, {
+    check: ({ vms, target, node }, call) => {
+      demandGuests(call, listOf(vms), 'VM.Migrate');
+      demandTarget(target);
+      if (target === node)
+        throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
+    },
+    run: ({ vms, target, node, ...params }, task) => {
+      return actOnGuests(services, ofNode(vms, node), migrateTo(target, params, workersOf(params, 1)), task);
+    },
+  });
+  balanceHandler(table, services, demandTarget);
+}
+
+type Balance = ResultOf<typeof haBalance>;
+
+function balanceHandler(table: HandlerTable, services: Services, demandTarget: (node: string) => void): void {
+  const read = (moves: readonly string[]) =>
+    moves.map((move) => {
+      const [vmid = '', node = ''] = move.split(':');
+      return [Number(vmid), node] as const;
+    });
+  table.onTask(haRebalance, {
+    check: ({ moves }, call) => {
+      const chosen = moves && read(moves);
+      demandGuests(
+        call,
+        chosen?.map(([vmid]) => vmid),
+        'VM.Migrate',
+      );
+      for (const [, node] of chosen ?? []) demandTarget(node);
+    },
+    async run({ moves }, task) {
+      const plan = async () => {
+        const call = { method: 'GET', path: haBalance.path } as const;
+        const now = await callOwnNode<Balance>(services, call, task.signal);
+        return now.moves.map(({ vmid, target }) => [vmid, target] as const);
+      };
+      // One after the other, in the order of the plan: each step is better than the one before.
+      for (const [vmid, target] of moves ? read(moves) : await plan()) {
+        if (guestOwner(services.store, vmid)?.node === target) continue;
+        task.log(msg('ha.rebalances')`migrating guest ${vmid} to node '${target}'`);
+        await actOnGuests(services, [vmid], migrateTo(target, {}, 1), task);
+      }
+    },
+  });
+}
+
+/** Only the daemon answers questions. */
+export function bulkIndexHandlers(table: HandlerTable): void {
+  table.on(bulkIndex, () => childrenOf(bulkIndex, 'name'));
+  table.on(bulkGuestIndex, () => childrenOf(bulkGuestIndex, 'name'));
+}
+
+const listOf = (text: string | undefined): number[] | undefined =>
+  text === undefined ? undefined : splitList(text).map(Number);
+
+const workersOf = (
+  params: { readonly 'max-workers'?: number | undefined; readonly maxworkers?: number | undefined },
+  otherwise: number,
+): number => params['max-workers'] ?? params.maxworkers ?? otherwise;

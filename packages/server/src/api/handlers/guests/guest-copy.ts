@@ -1,0 +1,140 @@
+/** Clones and disks that move: what the daemon checks first for every kind of guest. */
+
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { bandwidthLimit, type CopyOperation, type LimitFor } from '../../../guests/core/copy/bandwidth.ts';
+import type { ClonePlan } from '../../../guests/core/copy/clone.ts';
+import type { MoveRequest } from '../../../guests/core/copy/move.ts';
+import {
+  planReassign,
+  type ReassignOperations,
+  type ReassignRequest,
+} from '../../../guests/core/copy/reassign.ts';
+import type { GuestKind } from '../../../guests/core/guest-kind.ts';
+import { claimGuest, type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
+import { storagesIn } from '../../../guests/core/owned-volumes.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { isShared } from '../../../storage/storage-config.ts';
+import type { UndoRecord } from '../../../tasks/node-db.ts';
+import type { Call } from '../../handler-table.ts';
+import { demandPoolUse } from '../../policy/pool-access.ts';
+import { demandVmidFree } from '../../policy/vmid-access.ts';
+
+interface CloneParams {
+  readonly newid: number;
+  readonly pool?: string | undefined;
+  readonly target?: string | undefined;
+}
+
+/** Claims the VMID of a clone, when there is nothing against it. `demandRights`: what a caller needs for this one. */
+export async function checkClone(
+  services: Services,
+  type: GuestType,
+  { newid, pool, target }: CloneParams,
+  call: Call,
+  demandRights: () => Promise<void>,
+): Promise<UndoRecord[]> {
+  const { store, settings } = services;
+  if (target !== undefined && target !== settings.node) {
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'guest.cloneTarget',
+      )`A clone can only be created on the node of the original. Leave out 'target' or set it to '${settings.node}'`,
+    );
+  }
+  demandPoolUse(services, call, pool);
+  await demandRights();
+  await demandVmidFree(services, call, newid);
+  await claimGuest(store, type, settings.node, newid, call.user, type === 'lxc' ? 'create' : 'clone');
+  return [{ name: 'guest.remove-claim', args: { vmid: newid } }];
+}
+
+/** Where a clone's volumes are. */
+export function storagesOf({ full, copies, disks }: ClonePlan): string[] {
+  return full ? copies.map((copy) => copy.storage) : disks.map((disk) => parseVolumeId(disk.volid).storage);
+}
+
+/** Administrators of the storages may exceed their limits. */
+export function limitOf(
+  services: Services,
+  user: string,
+  operation: CopyOperation,
+  wanted: number | undefined,
+): LimitFor {
+  return (storages) => {
+    const paths = storages.length > 0 ? storages.map((storage) => `/storage/${storage}`) : ['/storage'];
+    const mayExceed = paths.every((path) => services.access.privileges(user, path).has('Datastore.Allocate'));
+    return bandwidthLimit(services, { operation, storages, wanted, mayExceed });
+  };
+}
+
+/** Between which storages a migration copies: where the guest has local volumes, and where they go. */
+export function migratedBetween(
+  { store, storage, settings }: Services,
+  kind: GuestKind,
+  vmid: number,
+  targets: ReadonlyMap<string, string>,
+): string[] {
+  const { properties } = readGuest(store, kind.type, settings.node, vmid).file;
+  return storagesIn(properties, kind)
+    .filter((one) => !isShared(storage.config(one)))
+    .flatMap((one) => [one, targets.get(one) ?? targets.get('*') ?? one]);
+}
+
+interface MoveParams {
+  readonly vmid: number;
+  /** Configuration key. */
+  readonly disk: string;
+  readonly storage?: string | undefined;
+  readonly format?: string | undefined;
+  readonly delete?: boolean | undefined;
+  readonly digest?: string | undefined;
+  readonly 'target-vmid'?: number | undefined;
+  readonly 'target-digest'?: string | undefined;
+  readonly targetDisk?: string | undefined;
+}
+
+type MoveWish = ({ kind: 'move' } & MoveRequest) | ({ kind: 'reassign' } & ReassignRequest);
+
+/** To another storage, or to another guest: one of the two. */
+export function moveWish(params: MoveParams): MoveWish {
+  const { vmid, disk, storage, digest, targetDisk, 'target-vmid': targetVmid } = params;
+  if (targetVmid === undefined) {
+    if (storage !== undefined) return { kind: 'move', ...params, storage };
+    const text = msg(
+      'guest.moveTargetMissing',
+    )`both 'storage' and 'target-vmid' missing, either needs to be set`;
+    throw new ParameterError({ storage: text, 'target-vmid': text });
+  }
+  if (storage !== undefined) {
+    const text = msg('guest.moveTargetTwice')`either set 'storage' or 'target-vmid', but not both`;
+    throw new ParameterError({ storage: text, 'target-vmid': text });
+  }
+  if (targetVmid === vmid) {
+    throw new ParameterError({
+      'target-vmid': msg('guest.reassignToItself')`must be different than source VMID to reassign disk`,
+    });
+  }
+  const targetDigest = params['target-digest'];
+  return { kind: 'reassign', vmid, disk, targetVmid, targetDisk, digest, targetDigest };
+}
+
+/** `planMove` throws what forbids a move to another storage. */
+export async function checkMove(
+  services: Services,
+  operations: ReassignOperations,
+  wish: MoveWish,
+  call: Call,
+  planMove: (request: MoveRequest) => Promise<unknown>,
+): Promise<void> {
+  if (wish.kind === 'reassign') {
+    call.demand(`/vms/${wish.targetVmid}`, ['VM.Config.Disk']);
+    const { volid } = await planReassign(services, operations, wish);
+    call.demand(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.AllocateSpace']);
+  } else {
+    call.demand(`/storage/${wish.storage}`, ['Datastore.AllocateSpace']);
+    await planMove(wish);
+  }
+}

@@ -1,0 +1,90 @@
+/** Repairing the configuration document of a guest. */
+
+import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
+import { lxcDocument, qemuDocument } from '@ryokan/api/methods/guests/guest-repair.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
+import {
+  type ConfigProperties,
+  type GuestConfigFile,
+  salvageConfigFile,
+} from '../../../guests/core/config/config-file.ts';
+import { type GuestType, salvageGuest, writeGuest } from '../../../guests/core/guest-store.ts';
+import { kindOf } from '../../../guests/guest-kinds.ts';
+import { keepHardware } from '../../../guests/qemu/command-line/hardware-version.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+import { demandLxcChange } from '../../policy/lxc-permissions.ts';
+import { demandConfigChange } from '../../policy/qemu-permissions.ts';
+
+const methods = { qemu: qemuDocument, lxc: lxcDocument } as const;
+const demandChange = { qemu: demandConfigChange, lxc: demandLxcChange } as const;
+
+export function repairHandlers(table: HandlerTable, services: DaemonServices): void {
+  handlersOf(table, services, 'qemu');
+  handlersOf(table, services, 'lxc');
+}
+
+function handlersOf(table: HandlerTable, services: DaemonServices, type: GuestType): void {
+  const { store, settings, locks } = services;
+  const salvage = (vmid: number) => salvageGuest(store, type, settings.node, vmid);
+  table.on(methods[type].read, ({ vmid }) => {
+    const { text, digest, problems } = salvage(vmid);
+    return {
+      text,
+      digest,
+      problems: problems.map(({ line, problem }) => ({ line, ...withTexts({ problem }) })),
+    };
+  });
+  table.on(methods[type].repair, async ({ vmid, text, digest }, call) => {
+    await locks.with(`${type}-${vmid}`, async () => {
+      const guest = salvage(vmid);
+      if (digest !== undefined && digest !== guest.digest) throw digestMismatch();
+      // Raw lines of LXC have no option of their own, and can do anything on the node: root edits them here.
+      const editable = type === 'lxc' && call.isRoot;
+      if (guest.problems.length === 0 && !editable) {
+        throw new RyokanError(
+          'state',
+          msg(
+            'guest.notDamaged',
+          )`The configuration of ${kindOf(services, vmid).label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
+        );
+      }
+      const file = readRepaired(text);
+      const change = repairChange(call, guest.file, file);
+      demandChange[type](services, call, vmid, change);
+      await writeGuest(store, guest, keepHardware(guest.file.properties, file), call.user);
+    });
+    return null;
+  });
+}
+
+function readRepaired(text: string): GuestConfigFile {
+  const { file, problems } = salvageConfigFile(text);
+  if (problems.length === 0) return file;
+  const wrong = problems.map(({ line, problem }) => `line ${line}: ${problem}`).join('; ');
+  throw new RyokanError(
+    'parameter',
+    msg('guest.repairDamaged')`Nothing was changed, because the new text is damaged as well: ${wrong}`,
+  );
+}
+
+/** A repair is no way around the rights that single options need; what is no option is root's to change. */
+function repairChange(call: Call, before: GuestConfigFile, after: GuestConfigFile): ConfigChange {
+  const others = ({ pending, snapshots, special }: GuestConfigFile) =>
+    JSON.stringify([pending, snapshots, special]);
+  if (!call.isRoot && others(before) !== others(after)) {
+    throw new RyokanError(
+      'forbidden',
+      msg(
+        'guest.repairSections',
+      )`only root@pam can change the pending changes and snapshots in a configuration document`,
+    );
+  }
+  const set = changed(before.properties, after.properties);
+  const removed = Object.keys(before.properties).filter((key) => !(key in after.properties));
+  return { set, delete: removed, revert: [], force: false };
+}
+
+const changed = (before: ConfigProperties, after: ConfigProperties): ConfigProperties =>
+  Object.fromEntries(Object.entries(after).filter(([key, value]) => before[key] !== value));

@@ -1,0 +1,78 @@
+/**
+ * Guests under high availability are started, stopped and migrated by the HA manager: it would undo what users do past it. So these
+ * calls become requests to it.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { Method } from '@ryokan/api/method.ts';
+import { haRequestMigrate, haRequestStart, haRequestStop } from '@ryokan/api/methods/ha/ha-requests.ts';
+import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { vmidOf } from '../../../ha/configuration.ts';
+import { plannedMove } from '../../../ha/placement/planned-move.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { presentState } from './ha-status.ts';
+
+type Params = Readonly<Record<string, unknown>>;
+
+export interface Redirection {
+  readonly method: Method;
+  readonly params: Record<string, unknown>;
+}
+
+const requests: ReadonlyMap<string, (params: Params) => Redirection> = new Map([
+  ...[qemuStart, lxcStart].map(({ id }) => [id, (params: Params) => to(haRequestStart, params)] as const),
+  ...[qemuStop, lxcStop].map(
+    ({ id }) => [id, (params: Params) => to(haRequestStop, { ...params, timeout: 0 })] as const,
+  ),
+  ...[qemuShutdown, lxcShutdown].map(
+    ({ id }) => [id, (params: Params) => to(haRequestStop, params)] as const,
+  ),
+  ...[qemuMigrate, lxcMigrate].map(
+    ({ id }) => [id, (params: Params) => to(haRequestMigrate, params)] as const,
+  ),
+]);
+
+/** With those parameters that the request takes. */
+const to = (method: unknown, params: Params): Redirection => {
+  const { properties } = (method as Method).params;
+  const taken = Object.entries(params).filter(
+    ([key, value]) => Object.hasOwn(properties, key) && value !== undefined,
+  );
+  return { method: method as Method, params: Object.fromEntries(taken) };
+};
+
+/** Undefined: the call does what it says. Throws when rules forbid a migration. */
+export function haRedirection(
+  services: DaemonServices,
+  method: Method,
+  params: Params,
+): Redirection | undefined {
+  const request = requests.get(method.id);
+  const { env } = services.ha;
+  if (!request || env.managerStatus()?.value.disarm?.mode === 'ignore') return undefined;
+  const service = [...env.configuration().services.values()].find(({ sid }) => vmidOf(sid) === params.vmid);
+  if (!service || service.state === 'ignored') return undefined;
+  const redirection = request(params);
+  const { target } = redirection.params;
+  if (typeof target === 'string') demandAllowed(services, service.sid, target);
+  return redirection;
+}
+
+function demandAllowed(services: DaemonServices, sid: string, target: string): void {
+  const { blocking } = plannedMove(presentState(services), sid, target);
+  if (blocking.length === 0) return;
+  const others = blocking.filter((one) => one.cause === 'resource-affinity').map((one) => one.sid);
+  throw new RyokanError(
+    'state',
+    others.length > 0
+      ? msg(
+          'ha.moveMeetsOpponent',
+        )`cannot migrate '${sid}' to node '${target}': a rule keeps it apart from ${others.join(', ')}`
+      : msg(
+          'ha.moveAgainstRule',
+        )`cannot migrate '${sid}' to node '${target}': a strict rule does not allow it there`,
+  );
+}

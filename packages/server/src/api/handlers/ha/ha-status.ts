@@ -1,0 +1,206 @@
+/** Handlers for the state of HA, commands for it as a whole, and what it would do. */
+import type { ResultOf } from '@ryokan/api/method.ts';
+import {
+  haArm,
+  haBalance,
+  haDisarm,
+  haMaintenance,
+  haManagerStatus,
+  haStatus,
+  haStatusIndex,
+  haWhatIf,
+} from '@ryokan/api/methods/ha/ha-status.ts';
+import { withTexts } from '@ryokan/api/text.ts';
+import { vmidOf } from '../../../ha/configuration.ts';
+import { queueCommands } from '../../../ha/documents.ts';
+import { forecast, type Present } from '../../../ha/forecast.ts';
+import { balancePlan } from '../../../ha/placement/balance-plan.ts';
+import { nodeObstacle } from '../../../ha/runtime/node-eligibility.ts';
+import { shownState } from '../../../ha/shown-state.ts';
+import { acceptSingleLink } from '../../../ha/single-link.ts';
+import type { ManagerStatus } from '../../../ha/status.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { childrenOf } from '../../directory.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { demandNode } from './ha.ts';
+
+type StatusRow = ResultOf<typeof haStatus>[number];
+
+/** Seconds after which a status that is renewed all the time is no sign of life any more. */
+const staleAfter = 60;
+
+export function haStatusHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { store, ha } = services;
+  table.on(haStatusIndex, () => childrenOf(haStatusIndex, 'name'));
+  table.on(haStatus, () => statusRows(services));
+  table.on(haManagerStatus, () => ({
+    manager_status: ha.env.managerStatus()?.value ?? {},
+    quorum: { node: ha.env.node, quorate: ha.env.hasQuorum() ? 1 : 0 },
+    lrm_status: agentsOf(services),
+  }));
+  table.on(haArm, async ({ 'accept-single-link': accepts }, call) => {
+    if (accepts) await acceptSingleLink(store, call.user);
+    await queueCommands(store, [{ kind: 'arm' }], call.user);
+    return null;
+  });
+  table.on(haDisarm, async ({ 'resource-mode': mode }, call) => {
+    await queueCommands(store, [{ kind: 'disarm', mode }], call.user);
+    return null;
+  });
+  table.on(haMaintenance, async ({ mode, node }, call) => {
+    demandNode(services, node);
+    await queueCommands(store, [{ kind: 'maintenance', node, on: mode === 'enable' }], call.user);
+    return null;
+  });
+  forecastHandlers(table, services);
+}
+
+function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { guests, ha } = services;
+  const guestOf = (sid: string) => {
+    const vmid = vmidOf(sid);
+    const name = guests.get(vmid)?.name;
+    const type = sid.startsWith('ct:') ? ('lxc' as const) : ('qemu' as const);
+    return { vmid, type, ...(name === undefined ? {} : { name }) };
+  };
+  table.on(haWhatIf, async ({ node }) => {
+    demandNode(services, node);
+    // Copies of guests are as old as they are now: their node brings none up to date when it fails.
+    const obstacle = (sid: string, other: string) => nodeObstacle(services, vmidOf(sid), other);
+    const result = await forecast({ ...presentState(services), obstacle }, node);
+    return {
+      node,
+      quorate: result.quorate ? (1 as const) : (0 as const),
+      guests: result.guests.map(({ sid, reason, ...rest }) => ({
+        ...{ ...guestOf(sid), ...rest },
+        ...withTexts({ reason }),
+      })),
+      nodes: [...result.memory].map(([name, memory]) => ({ node: name, memory })),
+    };
+  });
+  table.on(haBalance, () => {
+    const { imbalance, moves } = balancePlan(presentState(services));
+    const managed = ha.env.configuration().services;
+    return {
+      imbalance,
+      moves: moves.map(({ sid, from, to, imbalance: after }) => ({
+        ...{ ...guestOf(sid), node: from, target: to, imbalance: after },
+        managed: managed.has(sid) ? (1 as const) : (0 as const),
+      })),
+    };
+  });
+}
+
+/** The cluster as HA sees it now. */
+export function presentState(services: DaemonServices): Present {
+  const { env } = services.ha;
+  const { members } = services.membership;
+  return {
+    ...{ configuration: env.configuration(), load: env.load(), nodes: env.nodes() },
+    ...{ managerStatus: env.managerStatus(), agents: agentsOf(services) },
+    isQuorum(present) {
+      const witness = members?.witness ? 1 : 0;
+      return (present.length + witness) * 2 > env.nodes().length + witness;
+    },
+    obstacle: (sid, node) => env.obstacle(sid, node),
+  };
+}
+
+function agentsOf({ ha }: DaemonServices) {
+  return Object.fromEntries(
+    ha.env.nodes().flatMap(({ name }) => {
+      const status = ha.env.agentStatus(name);
+      return status ? [[name, status]] : [];
+    }),
+  );
+}
+
+function statusRows(services: DaemonServices): StatusRow[] {
+  const { env } = services.ha;
+  const manager = env.managerStatus()?.value;
+  const hasQuorum = env.hasQuorum();
+  const quorum: StatusRow = {
+    ...{ id: 'quorum', type: 'quorum', node: env.node },
+    ...{ status: hasQuorum ? 'OK' : 'No quorum on node!', quorate: hasQuorum ? 1 : 0 },
+  };
+  if (!manager) return [quorum, ...serviceRows(services, undefined)];
+  return [
+    quorum,
+    masterRow(services, manager),
+    fencingRow(services, manager),
+    ...agentRows(services, manager),
+    ...serviceRows(services, manager),
+  ];
+}
+
+function masterRow({ ha }: DaemonServices, { master_node: node, timestamp }: ManagerStatus): StatusRow {
+  const isActive = ha.env.date() - timestamp < staleAfter;
+  return {
+    ...{ id: 'master', type: 'master', node, timestamp },
+    status: `${node} (${isActive ? 'active' : 'old timestamp - dead?'}, ${timeText(timestamp)})`,
+  };
+}
+
+function fencingRow(
+  { ha }: DaemonServices,
+  { disarm, service_status, master_node: node }: ManagerStatus,
+): StatusRow {
+  const isInUse = Object.values(service_status).some(({ state }) => state !== 'stopped');
+  const state = disarm?.state ?? (isInUse ? 'armed' : 'standby');
+  return {
+    ...{ id: 'fencing', type: 'fencing', node: node || ha.env.node, status: state, 'armed-state': state },
+    ...(disarm ? { resource_mode: disarm.mode } : {}),
+  };
+}
+
+function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): StatusRow[] {
+  const { env } = ha;
+  return env.nodes().map(({ name }): StatusRow => {
+    const agent = env.agentStatus(name);
+    const isAlive = agent !== undefined && env.date() - agent.timestamp < staleAfter;
+    const modes = {
+      active: 'active',
+      restart: 'restarting',
+      shutdown: 'shutting down',
+      maintenance: 'maintenance mode',
+    };
+    const state =
+      agent?.state === 'active' || agent?.mode !== 'active' ? modes[agent?.mode ?? 'active'] : 'idle';
+    const word =
+      agent === undefined ? 'unable to read lrm status' : isAlive ? state : 'old timestamp - dead?';
+    return {
+      ...{ id: `lrm:${name}`, type: 'lrm', node: name, state: node_status[name] ?? 'unknown' },
+      status: agent ? `${name} (${word}, ${timeText(agent.timestamp)})` : `${name} (${word})`,
+      ...(agent ? { timestamp: agent.timestamp } : {}),
+    };
+  });
+}
+
+function serviceRows({ ha }: DaemonServices, manager: ManagerStatus | undefined): StatusRow[] {
+  return [...ha.env.configuration().services.values()].map((service): StatusRow => {
+    const { sid, maxRelocate, maxRestart, failback, autoRebalance } = service;
+    const status = manager?.service_status[sid];
+    const node = status?.node ?? service.node ?? '';
+    const state = shownState(service, manager);
+    return {
+      ...{ id: `service:${sid}`, type: 'service', sid, node, state, status: `${sid} (${node}, ${state})` },
+      ...{ request_state: service.state, ...(status ? { crm_state: status.state } : {}) },
+      ...{ max_restart: maxRestart, max_relocate: maxRelocate },
+      ...{ failback: failback ? 1 : 0, 'auto-rebalance': autoRebalance ? 1 : 0 },
+    };
+  });
+}
+
+/** `Mon Nov 21 07:23:29 2016` */
+function timeText(seconds: number): string {
+  const [day, month, date, year, time] = new Date(seconds * 1000).toString().split(' ');
+  return `${day} ${month} ${String(Number(date)).padStart(2)} ${time} ${year}`;
+}
+
+/** What `status/current` of a guest says about HA. */
+export function haOf({ ha }: DaemonServices, vmid: number) {
+  const service = [...ha.env.configuration().services.values()].find(({ sid }) => vmidOf(sid) === vmid);
+  if (!service) return { managed: 0 as const };
+  const { state, group } = service;
+  return { managed: 1 as const, state, ...(group === undefined ? {} : { group }) };
+}

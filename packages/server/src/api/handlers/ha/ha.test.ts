@@ -1,0 +1,129 @@
+/** The API of high availability on documents in memory. */
+import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import {
+  haMigrate,
+  haResourceCreate,
+  haResourceDelete,
+  haResources,
+  haRuleCreate,
+  haRules,
+  haStop,
+} from '@ryokan/api/methods/ha/ha.ts';
+import { haDisarm, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
+import { beforeEach, expect, it } from 'vitest';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { haPaths, readConfiguration, vmidOf } from '../../../ha/configuration.ts';
+import type { ManagerStatus } from '../../../ha/status.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { type Call, HandlerTable } from '../../handler-table.ts';
+import { haHandlers } from './ha.ts';
+import { haStatusHandlers } from './ha-status.ts';
+
+const nodes = ['pve1', 'pve2', 'pve3'];
+let store: MemoryStore;
+let table: HandlerTable;
+let manager: ManagerStatus | undefined;
+
+beforeEach(async () => {
+  store = new MemoryStore();
+  table = new HandlerTable();
+  manager = undefined;
+  const text = (path: string) => store.get(path)?.text;
+  const ownerOf = (sid: string) =>
+    text(`vmlist/${vmidOf(sid)}`)
+      ?.trim()
+      .split(' ')[1];
+  const env = {
+    node: 'pve1',
+    date: () => 1_800_000_000,
+    hasQuorum: () => true,
+    nodes: () => nodes.map((name) => ({ name, online: true })),
+    managerStatus: () => manager && { value: manager, revision: 1 },
+    agentStatus: () => undefined,
+    load: () => ({ nodes: new Map(), guests: new Map() }),
+    obstacle: () => undefined,
+    configuration: () =>
+      readConfiguration({ resources: text(haPaths.resources), rules: text(haPaths.rules) }, ownerOf),
+  };
+  const services = { store, ha: { env }, membership: {}, guests: new Map() } as unknown as DaemonServices;
+  haHandlers(table, services);
+  haStatusHandlers(table, services);
+  await store.commit(
+    [],
+    [
+      { path: 'vmlist/100', text: 'qemu pve1\n' },
+      { path: 'vmlist/101', text: 'lxc pve2\n' },
+    ],
+  );
+});
+
+async function call<M extends Method>(method: M, params: ParamsOf<M>): Promise<ResultOf<M>> {
+  const entry = table.get(method.id);
+  if (entry?.kind !== 'call') throw new Error(`${method.id} has no handler`);
+  return (await entry.handle(params, { user: 'root@pam' } as Call)) as ResultOf<M>;
+}
+
+it('writes resources in the public format, and finds the type of a guest', async () => {
+  await call(haResourceCreate, { sid: '101', state: 'enabled', max_relocate: 2 });
+  await call(haResourceCreate, { sid: 'vm:100', failback: false });
+  expect(store.get(haPaths.resources)?.text).toBe(
+    'ct: 101\n\tstate started\n\tmax_relocate 2\n\nvm: 100\n\tfailback 0\n',
+  );
+  expect((await call(haResources, {})).map(({ sid, failback }) => [sid, failback])).toEqual([
+    ['vm:100', 0],
+    ['ct:101', 1],
+  ]);
+  await expect(call(haResourceCreate, { sid: '100' })).rejects.toThrow(
+    "resource ID 'vm:100' already defined",
+  );
+  await expect(call(haResourceCreate, { sid: 'vm:101' })).rejects.toThrow('cannot find guest');
+});
+
+it('says which rules have no effect, and removes a resource from rules', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  await call(haRuleCreate, {
+    ...{ rule: 'apart', type: 'resource-affinity', resources: 'vm:100,ct:101', affinity: 'negative' },
+  });
+  await call(haRuleCreate, {
+    rule: 'one',
+    type: 'resource-affinity',
+    resources: 'vm:100',
+    affinity: 'positive',
+  });
+  const problems = (await call(haRules, {})).map(({ rule, problem }) => [rule, problem]);
+  expect(problems).toEqual([
+    ['apart', undefined],
+    ['one', 'it needs at least two resources'],
+  ]);
+  await call(haResourceDelete, { sid: 'vm:100' });
+  expect(await call(haRules, {})).toEqual([]);
+});
+
+it('hands commands to the manager, unless a rule forbids them', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  await call(haRuleCreate, {
+    ...{ rule: 'here', type: 'node-affinity', resources: 'vm:100', nodes: 'pve1,pve2', strict: true },
+  });
+  const blocked = await call(haMigrate, { sid: '100', node: 'pve3' });
+  expect(blocked['blocking-resources']).toEqual([{ sid: 'vm:100', cause: 'node-affinity' }]);
+  await call(haMigrate, { sid: '100', node: 'pve2' });
+  await call(haStop, { sid: '100', timeout: 30 });
+  await call(haDisarm, { 'resource-mode': 'freeze' });
+  expect(store.get(haPaths.commands)?.text).toBe('migrate vm:100 pve2\nstop vm:100 30\ndisarm-ha freeze\n');
+  expect(store.get(haPaths.resources)?.text).toContain('state stopped');
+});
+
+it('shows the state as ha-manager prints it', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  manager = {
+    ...{ master_node: 'pve2', timestamp: 1_800_000_000 },
+    node_status: { pve1: 'online', pve2: 'online', pve3: 'maintenance' },
+    service_status: { 'vm:100': { state: 'started', node: 'pve1', uid: 'a', running: 1 } },
+  };
+  const rows = await call(haStatus, {});
+  expect(rows.map(({ id }) => id)).toEqual([
+    ...['quorum', 'master', 'fencing', 'lrm:pve1', 'lrm:pve2', 'lrm:pve3', 'service:vm:100'],
+  ]);
+  expect(rows[1]?.status).toMatch(/^pve2 \(active, \w{3} \w{3} .* 2027\)$/);
+  expect(rows.at(-1)?.status).toBe('vm:100 (pve1, started)');
+});

@@ -1,0 +1,272 @@
+/** Handlers for HA resources, rules, and groups of the old form. */
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import {
+  haAdvice,
+  haGroup,
+  haGroupCreate,
+  haGroupDelete,
+  haGroups,
+  haGroupUpdate,
+  haIndex,
+  haMigrate,
+  haRelocate,
+  haResource,
+  haResourceCreate,
+  haResourceDelete,
+  haResources,
+  haResourceUpdate,
+  haRule,
+  haRuleCreate,
+  haRuleDelete,
+  haRules,
+  haRuleUpdate,
+  haStop,
+} from '@ryokan/api/methods/ha/ha.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import {
+  parseSections,
+  type Section,
+  sectionsDigest,
+  sectionValue,
+} from '../../../config-store/documents/section-document.ts';
+import { adviceFor } from '../../../ha/advice.ts';
+import { haPaths, isOn, type ServiceConfig, vmidOf } from '../../../ha/configuration.ts';
+import {
+  addResource,
+  addRule,
+  changeResource,
+  changeRule,
+  configuredSid,
+  existingSid,
+  noRule,
+  queueCommands,
+  removeGroup,
+  removeResource,
+  removeRule,
+  resourcesDigest,
+  rulesDigest,
+  stopResource,
+} from '../../../ha/documents.ts';
+import { effectiveRules } from '../../../ha/placement/effective-rules.ts';
+import { plannedMove } from '../../../ha/placement/planned-move.ts';
+import { parseNodes, type Rule } from '../../../ha/rules.ts';
+import { acceptSingleLink } from '../../../ha/single-link.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { childrenOf } from '../../directory.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { presentState } from './ha-status.ts';
+
+export function haHandlers(table: HandlerTable, services: DaemonServices): void {
+  table.on(haIndex, () => childrenOf(haIndex, 'id'));
+  resourceHandlers(table, services);
+  ruleHandlers(table, services);
+  groupHandlers(table, services);
+}
+
+function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { store, ha } = services;
+  const shown = (one: ServiceConfig) => resourceRow(one, resourcesDigest(store));
+  table.on(haResources, ({ type }) =>
+    [...ha.env.configuration().services.values()]
+      .filter(({ sid }) => type === undefined || sid.startsWith(`${type}:`))
+      .map(shown),
+  );
+  table.on(haAdvice, ({ sid }) =>
+    adviceFor(services, vmidOf(existingSid(store, sid))).map((advice) => withTexts({ advice })),
+  );
+  table.on(haResource, ({ sid }) => {
+    const service = ha.env.configuration().services.get(configuredSid(store, sid));
+    if (!service) throw new RyokanError('not-found', msg('ha.noResource')`no such resource '${sid}'`);
+    return shown(service);
+  });
+  table.on(haResourceCreate, async (params, call) => {
+    const { sid: given, type, 'accept-single-link': accepts, ...options } = params;
+    const sid = existingSid(store, given);
+    if (type !== undefined && !sid.startsWith(type))
+      throw new ParameterError({ type: msg('ha.wrongType')`'${given}' has another type` });
+    demandGroup(services, options.group);
+    if (accepts) await acceptSingleLink(store, call.user);
+    await addResource(store, sid, stateValues(options), { author: call.user });
+    return null;
+  });
+  table.on(haResourceUpdate, async ({ sid, delete: removed = '', digest, ...options }, call) => {
+    demandGroup(services, options.group);
+    const edit = { author: call.user, digest, removed: splitList(removed) };
+    await changeResource(store, configuredSid(store, sid), stateValues(options), edit);
+    return null;
+  });
+  table.on(haResourceDelete, async ({ sid, purge = true }, call) => {
+    await removeResource(store, configuredSid(store, sid), purge, call.user);
+    return null;
+  });
+  table.on(haStop, async ({ sid, timeout }, call) => {
+    await stopResource(store, configuredSid(store, sid), timeout, call.user);
+    return null;
+  });
+  for (const method of [haMigrate, haRelocate])
+    table.on(method, async ({ sid: given, node }, call) => {
+      const sid = configuredSid(store, given);
+      demandNode(services, node);
+      const { companions, blocking } = plannedMove(presentState(services), sid, node);
+      const kind = method === haMigrate ? 'migrate' : 'relocate';
+      if (blocking.length === 0) await queueCommands(store, [{ kind, sid, node }], call.user);
+      return {
+        ...{ sid, 'requested-node': node },
+        ...(companions.length === 0 ? {} : { 'comigrated-resources': [...companions] }),
+        ...(blocking.length === 0 ? {} : { 'blocking-resources': [...blocking] }),
+      };
+    });
+}
+
+/** 'enabled' is an old spelling. */
+const stateValues = <O extends { readonly state?: string }>(options: O): O =>
+  options.state === 'enabled' ? { ...options, state: 'started' } : options;
+
+function resourceRow(service: ServiceConfig, digest: string): ResultOf<typeof haResource> {
+  const { sid, state, maxRestart, maxRelocate, failback, autoRebalance, group, comment } = service;
+  return {
+    ...{ sid, type: sid.startsWith('ct:') ? 'ct' : 'vm', state, digest },
+    ...{ max_restart: maxRestart, max_relocate: maxRelocate },
+    ...{ failback: failback ? 1 : 0, 'auto-rebalance': autoRebalance ? 1 : 0 },
+    ...(group === undefined ? {} : { group }),
+    ...(comment === undefined ? {} : { comment }),
+  };
+}
+
+export function demandNode({ ha }: DaemonServices, node: string): void {
+  if (!ha.env.nodes().some(({ name }) => name === node))
+    throw new ParameterError({ node: msg('cluster.noSuchNode')`no such node '${node}'` });
+}
+
+function demandGroup({ store }: DaemonServices, group: string | undefined): void {
+  if (group === undefined || groupsIn(store.get(haPaths.groups)?.text).some(({ id }) => id === group)) return;
+  throw new ParameterError({
+    group: msg(
+      'ha.groupsAreRules',
+    )`rules have replaced HA groups; create a rule of type node-affinity instead`,
+  });
+}
+
+function ruleHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { store, ha } = services;
+  const rows = () => {
+    const { rules } = ha.env.configuration();
+    const { problems } = effectiveRules(
+      rules,
+      ha.env.nodes().map(({ name }) => name),
+    );
+    const digest = rulesDigest(store);
+    return rules.map((rule) => ({
+      ...{ ...ruleRow(rule), digest },
+      ...withTexts({ problem: problems.get(rule.id) }),
+    }));
+  };
+  table.on(haRules, ({ type, resource }) =>
+    rows().filter(
+      (row) =>
+        (type === undefined || row.type === type) &&
+        (resource === undefined ||
+          splitList(row.resources).some((sid) => sid === resource || sid.endsWith(`:${resource}`))),
+    ),
+  );
+  table.on(haRule, ({ rule }) => {
+    const row = rows().find((one) => one.rule === rule);
+    if (!row) throw noRule(rule);
+    return row;
+  });
+  table.on(haRuleCreate, async ({ rule: id, type, ...options }, call) => {
+    demandRule(services, type, options, true);
+    await addRule(store, { id, type }, options, { author: call.user });
+    return null;
+  });
+  table.on(haRuleUpdate, async ({ rule, type, delete: removed = '', digest, ...options }, call) => {
+    demandRule(services, type, options, false);
+    const edit = { author: call.user, digest, removed: splitList(removed) };
+    await changeRule(store, rule, type, options, edit);
+    return null;
+  });
+  table.on(haRuleDelete, async ({ rule }, call) => {
+    await removeRule(store, rule, call.user);
+    return null;
+  });
+}
+
+type RuleOptions = Partial<Omit<ParamsOf<typeof haRuleCreate>, 'rule' | 'type'>>;
+
+function demandRule(
+  services: DaemonServices,
+  type: 'node-affinity' | 'resource-affinity',
+  { nodes, strict, affinity, resources }: RuleOptions,
+  isNew: boolean,
+): void {
+  const foreign = msg('ha.foreignOption')`does not apply to rules of type '${type}'`;
+  if (type === 'resource-affinity') {
+    if (nodes !== undefined) throw new ParameterError({ nodes: foreign });
+    if (strict !== undefined) throw new ParameterError({ strict: foreign });
+    if (isNew && affinity === undefined)
+      throw new ParameterError({
+        affinity: msg('parameter.missing')`property is missing and it is not optional`,
+      });
+  } else if (isNew && nodes === undefined)
+    throw new ParameterError({ nodes: msg('parameter.missing')`property is missing and it is not optional` });
+  for (const node of parseNodes(nodes ?? '').keys()) demandNode(services, node);
+  for (const sid of splitList(resources ?? '')) existingSid(services.store, sid);
+}
+
+function ruleRow(rule: Rule) {
+  const { id, type, resources, disabled, comment } = rule;
+  return {
+    ...{ rule: id, type, resources: resources.join(',') },
+    ...(rule.type === 'node-affinity'
+      ? { nodes: nodesText(rule.nodes), strict: rule.strict ? (1 as const) : (0 as const) }
+      : {}),
+    ...(rule.type === 'resource-affinity' || rule.affinity === 'negative' ? { affinity: rule.affinity } : {}),
+    ...(disabled ? { disable: 1 as const } : {}),
+    ...(comment === undefined ? {} : { comment }),
+  };
+}
+
+const nodesText = (nodes: ReadonlyMap<string, number>): string =>
+  [...nodes].map(([name, priority]) => (priority === 0 ? name : `${name}:${priority}`)).join(',');
+
+function groupHandlers(table: HandlerTable, { store }: DaemonServices): void {
+  const rows = () =>
+    groupsIn(store.get(haPaths.groups)?.text).map((one) =>
+      groupRow(one, sectionsDigest(store, haPaths.groups)),
+    );
+  const refuse = (): never => {
+    throw new RyokanError(
+      'state',
+      msg('ha.groupsAreRules')`rules have replaced HA groups; create a rule of type node-affinity instead`,
+    );
+  };
+  const find = (id: string) => {
+    const row = rows().find(({ group }) => group === id);
+    if (!row) throw new RyokanError('not-found', msg('ha.noGroup')`no such ha group '${id}'`);
+    return row;
+  };
+  table.on(haGroups, rows);
+  table.on(haGroup, ({ group }) => find(group));
+  table.on(haGroupCreate, refuse);
+  table.on(haGroupUpdate, refuse);
+  table.on(haGroupDelete, async ({ group }, call) => {
+    find(group);
+    await removeGroup(store, group, call.user);
+    return null;
+  });
+}
+
+const groupsIn = (text = ''): Section[] => parseSections(text).filter(({ type }) => type === 'group');
+
+function groupRow(section: Section, digest: string): ResultOf<typeof haGroup> {
+  const comment = sectionValue(section, 'comment');
+  const has = (key: string) => isOn(sectionValue(section, key) ?? '0');
+  return {
+    ...{ group: section.id, type: 'group', nodes: sectionValue(section, 'nodes') ?? '', digest },
+    ...(has('restricted') ? { restricted: 1 } : {}),
+    ...(has('nofailback') ? { nofailback: 1 } : {}),
+    ...(comment === undefined ? {} : { comment }),
+  };
+}

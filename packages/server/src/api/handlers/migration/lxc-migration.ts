@@ -1,0 +1,79 @@
+/** Migration of containers between the nodes of a cluster: both nodes' part. */
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import { lxcArrival, lxcLanding, lxcMigrate, lxcSent } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { lxcKind } from '../../../guests/lxc/kind.ts';
+import type { ContainerOffer } from '../../../migration/lxc/offer.ts';
+import { type ContainerMigrationRequest, planContainerMigration } from '../../../migration/lxc/plan.ts';
+import { receiveContainer } from '../../../migration/lxc/receive.ts';
+import { migrateContainer } from '../../../migration/lxc/send.ts';
+import { demandNothingLacks } from '../../../migration/preflight.ts';
+import { markSent, nextLanding } from '../../../transfer/endpoint-file.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { limitOf, migratedBetween } from '../guests/guest-copy.ts';
+import {
+  copiesFor,
+  demandTarget,
+  migrationSettings,
+  replicationFor,
+  storagePairs,
+} from './qemu-migration.ts';
+
+/** Seconds, as in Proxmox VE. */
+const defaultTimeout = 180;
+
+export function lxcMigrationHandlers(table: HandlerTable, services: Services): void {
+  table.onTask(lxcMigrate, {
+    async check(params, call) {
+      for (const storage of storagePairs(params['target-storage']).values())
+        call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      demandTarget(services, params.target);
+      const guest = readGuest(services.store, 'lxc', services.settings.node, params.vmid);
+      demandUnlocked(guest.file.properties, 'lxc');
+      const { volumes } = await planContainerMigration(services, await requestOf(services, params));
+      await demandNothingLacks(services, 'lxc', guest, params.target);
+      for (const storage of new Set(volumes.map((volume) => volume.storage)))
+        call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+    },
+    async run(params, task) {
+      const targets = storagePairs(params['target-storage']);
+      const storages = migratedBetween(services, lxcKind, params.vmid, targets);
+      const options = {
+        ...(await requestOf(services, params)),
+        replication: await replicationFor(services, 'lxc', params, task),
+        timeout: params.timeout ?? defaultTimeout,
+        network: migrationSettings(services).network,
+        rateLimit: limitOf(services, task.user, 'migration', params.bwlimit)(storages),
+      };
+      await migrateContainer(services, options, task);
+    },
+  });
+  table.onTask(lxcArrival, {
+    check: () => {},
+    run: ({ vmid, offer }, task) =>
+      receiveContainer(services, vmid, JSON.parse(offer) as ContainerOffer, task),
+  });
+  table.on(lxcLanding, async ({ vmid }) => {
+    const { host, port = 0, key = '' } = (await nextLanding(services.paths, vmid)) ?? {};
+    return host === undefined ? null : { host, port, key };
+  });
+  table.on(lxcSent, ({ vmid }) => {
+    markSent(services.paths, vmid);
+    return null;
+  });
+}
+
+async function requestOf(
+  services: Services,
+  params: ParamsOf<typeof lxcMigrate>,
+): Promise<ContainerMigrationRequest> {
+  return {
+    ...(await copiesFor(services, 'lxc', params)),
+    vmid: params.vmid,
+    target: params.target,
+    restart: params.restart === true,
+    online: params.online === true,
+    storages: storagePairs(params['target-storage']),
+  };
+}

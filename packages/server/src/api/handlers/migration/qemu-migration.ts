@@ -1,0 +1,177 @@
+/** Migration of VMs between the nodes of a cluster: both nodes' part. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import {
+  qemuArrival,
+  qemuArrivalConnections,
+  qemuLanding,
+  qemuMigrate,
+  qemuSent,
+} from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
+import { Type } from '@ryokan/api/schema/types.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
+import { demandUnlocked, type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { demandNothingLacks } from '../../../migration/preflight.ts';
+import type { Offer } from '../../../migration/protocol.ts';
+import { type MigrationRequest, planMigration } from '../../../migration/qemu/plan.ts';
+import { receiveGuest } from '../../../migration/qemu/receive.ts';
+import { migrateVm } from '../../../migration/qemu/send.ts';
+import type { MigrationOptions } from '../../../migration/qemu/source-state.ts';
+import { copyFirst, needsCopyFirst } from '../../../migration/seed-by-replication.ts';
+import { trackConnections } from '../../../network/tracked-connections.ts';
+import { type ReplicationJob, replicationJobs, replicationState } from '../../../replication/jobs.ts';
+import { updateForMigration } from '../../../replication/run.ts';
+import { replicatedGuest } from '../../../replication/volumes.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { markSent, nextLanding } from '../../../transfer/endpoint-file.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+import { limitOf, migratedBetween } from '../guests/guest-copy.ts';
+
+type MigrateParams = ParamsOf<typeof qemuMigrate>;
+
+/** Milliseconds that the guest may stand still, where its configuration says nothing. */
+const defaultDowntime = 100;
+
+const settings = Type.Object({
+  type: Type.Optional(Type.String({ defaultKey: true })),
+  network: Type.Optional(Type.String()),
+});
+
+/** What datacenter.cfg says of migrations: `type=insecure,network=10.0.0.0/24`. */
+export function migrationSettings({ store }: Pick<Services, 'store'>): {
+  readonly type?: string | undefined;
+  readonly network?: string | undefined;
+} {
+  const text = datacenterOption(store, 'migration');
+  return text === undefined ? {} : parsePropertyString(settings, text);
+}
+
+export function qemuMigrationHandlers(table: HandlerTable, services: Services): void {
+  table.onTask(qemuMigrate, {
+    async check(params, call) {
+      const chosen = storagePairs(params.targetstorage).values();
+      for (const storage of chosen) call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      demandTarget(services, params.target);
+      demandRootOptions(params, call);
+      const guest = readGuest(services.store, 'qemu', services.settings.node, params.vmid);
+      demandUnlocked(guest.file.properties);
+      const { volumes } = await planMigration(services, await requestOf(services, params));
+      await demandNothingLacks(services, 'qemu', guest, params.target);
+      for (const storage of new Set(volumes.map((volume) => volume.storage)))
+        call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+    },
+    async run(params, task) {
+      const chosen = migrationSettings(services);
+      const { properties } = readGuest(services.store, 'qemu', services.settings.node, params.vmid).file;
+      const storages = migratedBetween(services, qemuKind, params.vmid, storagePairs(params.targetstorage));
+      const limitFor = limitOf(services, task.user, 'migration', params.bwlimit);
+      const downtime = Number(properties.migrate_downtime ?? 0) * 1000;
+      const replication = await replicationFor(services, 'qemu', params, task);
+      await migrateVm(
+        services,
+        {
+          ...(await requestOf(services, params)),
+          replication,
+          encrypted: (params.migration_type ?? chosen.type) !== 'insecure',
+          network: params.migration_network ?? chosen.network,
+          rateLimit: limitFor(storages),
+          downtime: downtime > 0 ? downtime : defaultDowntime,
+          withConnections: params['with-conntrack-state'] !== false,
+        },
+        task,
+      );
+    },
+  });
+  table.onTask(qemuArrival, {
+    check: () => {},
+    run: ({ vmid, offer }, task) => receiveGuest(services, vmid, JSON.parse(offer) as Offer, task),
+  });
+  table.on(qemuLanding, async ({ vmid }) => (await nextLanding(services.paths, vmid)) ?? null);
+  table.on(qemuArrivalConnections, async ({ connections }) => {
+    await trackConnections(connections.split('\n'));
+    return null;
+  });
+  table.on(qemuSent, ({ vmid }) => {
+    markSent(services.paths, vmid);
+    return null;
+  });
+}
+
+export function demandTarget({ membership, settings: { node } }: Services, target: string): void {
+  if (target === node) throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
+  if (!membership.members?.nodes[target])
+    throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
+}
+
+/** What could lead the guest's memory past the protection of the cluster's network. */
+function demandRootOptions(params: MigrateParams, call: Call): void {
+  for (const key of ['migration_type', 'migration_network', 'force'] as const) {
+    if (params[key] !== undefined && !call.isRoot)
+      throw new ParameterError({ [key]: msg('parameter.rootOnly')`Only root may use this option.` });
+  }
+}
+
+/** The job whose copy the new node has. */
+const replicationTo = (
+  { store }: Services,
+  { vmid, target }: Pick<MigrateParams, 'vmid' | 'target'>,
+): ReplicationJob | undefined =>
+  replicationJobs(store).find(
+    (job) =>
+      job.vmid === vmid &&
+      job.target === target &&
+      !job.removal &&
+      replicationState(store, job.id).lastSync > 0,
+  );
+
+/** How the new node gets its copy of the guest, or brings it up to date. Undefined: it has none, and needs none. */
+export async function replicationFor(
+  services: Services,
+  type: GuestType,
+  params: Pick<MigrateParams, 'vmid' | 'target'>,
+  task: TaskContext,
+): Promise<MigrationOptions['replication']> {
+  const job = replicationTo(services, params);
+  if (job) return { job, update: () => updateForMigration(services, job, task) };
+  return (await needsCopyFirst(services, type, params.vmid)) ? copyFirst(services, params, task) : undefined;
+}
+
+/** Volumes of which the new node has a copy when the guest moves. */
+export async function copiesFor(
+  services: Services,
+  type: GuestType,
+  params: Pick<MigrateParams, 'vmid' | 'target'>,
+): Promise<Pick<MigrationRequest, 'replicas' | 'copiesFirst'>> {
+  const copiesFirst = !replicationTo(services, params);
+  if (copiesFirst && !(await needsCopyFirst(services, type, params.vmid))) return {};
+  const { volumes } = await replicatedGuest(services, type, params.vmid, copiesFirst);
+  return { copiesFirst, replicas: volumes.map(({ volid }) => volid) };
+}
+
+async function requestOf(services: Services, params: MigrateParams): Promise<MigrationRequest> {
+  return {
+    ...(await copiesFor(services, 'qemu', params)),
+    vmid: params.vmid,
+    target: params.target,
+    online: params.online === true,
+    withLocalDisks: params['with-local-disks'] === true,
+    force: params.force === true,
+    storages: storagePairs(params.targetstorage),
+  };
+}
+
+/** `pool`, `local:pool,ssd:fast`; `1` keeps all names. */
+export function storagePairs(text: string | undefined): ReadonlyMap<string, string> {
+  if (text === undefined || text === '1') return new Map();
+  return new Map(
+    splitList(text).map((pair) => {
+      const [from = '', to] = pair.split(':');
+      return to === undefined ? ['*', from] : [from, to];
+    }),
+  );
+}

@@ -1,0 +1,150 @@
+/** Guests that leave for another cluster, and those that arrive from one. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import {
+  lxcRemoteMigrate,
+  lxcTunnel,
+  lxcTunnelSocket,
+  qemuRemoteMigrate,
+  qemuTunnel,
+  qemuTunnelSocket,
+} from '@ryokan/api/methods/migration/remote-migration.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { unixTarget } from '../../../console/sessions.ts';
+import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
+import type { GuestKind } from '../../../guests/core/guest-kind.ts';
+import { claimGuest, demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import { storagesIn } from '../../../guests/core/owned-volumes.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { lxcKind } from '../../../guests/lxc/kind.ts';
+import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { parseEndpoint } from '../../../migration/remote/endpoint.ts';
+import {
+  receiveFromCluster,
+  socketBehind,
+  type TunnelRights,
+  tunnelSocket,
+  untilTunnelListens,
+} from '../../../migration/remote/receive.ts';
+import { demandRemotelyMovable, migrateToCluster } from '../../../migration/remote/send.ts';
+import type { RemoteMigration } from '../../../migration/remote/send-volumes.ts';
+import { createCall } from '../../call.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { RelayReply } from '../../dispatcher.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+import { demandLxcCreate } from '../../policy/lxc-permissions.ts';
+import { demandCreate } from '../../policy/qemu-permissions.ts';
+import { urlReach } from '../../policy/url-policy.ts';
+import { demandVmidFree } from '../../policy/vmid-access.ts';
+import { limitOf } from '../guests/guest-copy.ts';
+import { storagePairs } from './qemu-migration.ts';
+
+/** Seconds, as in Proxmox VE. */
+const defaultTimeout = 180;
+/** Tickets of tunnels are bound to a socket instead of a port. */
+const noPort = 0;
+const ticketPath = (socket: string): string => `/socket/${socket}`;
+
+export function remoteMigrationTaskHandlers(table: HandlerTable, services: Services): void {
+  const leave = (kind: GuestKind, params: RemoteParams, user: string, restartWithin?: number) => ({
+    check() {
+      const guest = readGuest(services.store, kind.type, services.settings.node, params.vmid);
+      demandUnlocked(guest.file.properties, kind.type);
+      demandRemotelyMovable(services, kind, optionsOf(services, kind, params, user, restartWithin));
+    },
+  });
+  table.onTask(qemuRemoteMigrate, {
+    check: (params, call) => leave(qemuKind, params, call.user).check(),
+    run: (params, task) =>
+      migrateToCluster(services, qemuKind, optionsOf(services, qemuKind, params, task.user), task),
+  });
+  const restartOf = ({ restart, timeout = defaultTimeout }: ParamsOf<typeof lxcRemoteMigrate>) =>
+    restart ? timeout : undefined;
+  table.onTask(lxcRemoteMigrate, {
+    check: (params, call) => leave(lxcKind, params, call.user, restartOf(params)).check(),
+    run: (params, task) =>
+      migrateToCluster(
+        services,
+        lxcKind,
+        optionsOf(services, lxcKind, params, task.user, restartOf(params)),
+        task,
+      ),
+  });
+  for (const [method, kind] of [
+    [qemuTunnel, qemuKind],
+    [lxcTunnel, lxcKind],
+  ] as const)
+    table.onTask(method, {
+      async check({ vmid, storages = '' }, call) {
+        call.demand('/', ['Sys.Incoming']);
+        for (const storage of splitList(storages)) {
+          call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+          services.storage.demandContent(storage, kind.content);
+        }
+        await demandVmidFree(services, call, vmid);
+        await claimGuest(services.store, kind.type, services.settings.node, vmid, call.user);
+        return [{ name: 'guest.remove-claim', args: { vmid } }];
+      },
+      run: ({ vmid }, task) =>
+        receiveFromCluster(services, kind, vmid, rightsOf(services, kind, vmid, task.user), task),
+      async answer(upid, { vmid }, call) {
+        await untilTunnelListens(services.paths, vmid);
+        const socket = tunnelSocket(services.paths, vmid);
+        return { upid, socket, ticket: services.access.consoleTicket(call.user, ticketPath(socket), noPort) };
+      },
+    });
+}
+
+export function tunnelSocketHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { access, consoles, paths } = services;
+  const open = (vmid: number, socket: string, ticket: string, call: Call) => {
+    const path = socketBehind(paths, vmid, socket);
+    if (path === undefined || !access.checkConsoleTicket(ticket, call.user, ticketPath(socket), noPort))
+      throw new RyokanError('forbidden', msg('remote.invalidTicket')`Invalid tunnel ticket`);
+    return new RelayReply(consoles.tunnelBetween(call, unixTarget(path, false))) as never;
+  };
+  for (const method of [qemuTunnelSocket, lxcTunnelSocket])
+    table.on(method, ({ vmid, socket, ticket }, call) => open(vmid, socket, ticket, call));
+}
+
+type RemoteParams = ParamsOf<typeof qemuRemoteMigrate>;
+
+function optionsOf(
+  services: Services,
+  kind: GuestKind,
+  params: RemoteParams,
+  user: string,
+  restartWithin?: number,
+): RemoteMigration {
+  const { properties } = readGuest(services.store, kind.type, services.settings.node, params.vmid).file;
+  return {
+    vmid: params.vmid,
+    endpoint: parseEndpoint(params['target-endpoint']),
+    reach: urlReach(services, user),
+    targetVmid: params['target-vmid'] ?? params.vmid,
+    storages: storagePairs(params['target-storage']),
+    bridges: storagePairs(params['target-bridge']),
+    remove: params.delete === true,
+    online: params.online === true,
+    restartWithin,
+    rateLimit: limitOf(services, user, 'migration', params.bwlimit)(storagesIn(properties, kind)),
+  };
+}
+
+/** What the caller's token may do counts for each thing that arrives. */
+function rightsOf(services: Services, kind: GuestKind, vmid: number, user: string): TunnelRights {
+  const { signal } = new AbortController();
+  const call = createCall(services, { user, remote: 'tunnel', source: { signal } });
+  return {
+    demandStorage: (storage) => call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']),
+    demandConfig(properties: ConfigProperties) {
+      // Facts about the guest that nobody chooses.
+      const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
+      const change = { set, delete: [], revert: [], force: false };
+      if (kind.type === 'lxc') demandLxcCreate(call, { vmid }, change);
+      else demandCreate(call, { vmid }, change);
+    },
+    ticketFor: (socket) => services.access.consoleTicket(user, ticketPath(socket), noPort),
+  };
+}

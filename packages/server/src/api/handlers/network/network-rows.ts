@@ -1,0 +1,126 @@
+/** Network interfaces in the shape of the public API: what the kernel has, with the configuration that is pending. */
+import { readdirSync } from 'node:fs';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
+import type { NetworkInterface } from '../../../network/bridge.ts';
+import type { InterfaceDefinition } from '../../../network/host/definition.ts';
+import { connectedGuests } from '../../../network/host/guest-ports.ts';
+import { vlanBridgeOf } from '../../../network/vlan-bridge.ts';
+
+export type NetworkRow = ResultOf<typeof nodeNetwork>[number];
+
+type Definition = InterfaceDefinition & { readonly file?: string };
+
+/** `bridge`, `bond`, `vlan`, `eth`; undefined for taps and others that belong to guests, such as the bridges of their VLANs. */
+function typeOf(one: NetworkInterface): string | undefined {
+  if (one.loopback || one.kind === 'tun') return undefined;
+  if (vlanBridgeOf(one.name) || vlanBridgeOf(one.master ?? '')) return undefined;
+  if (one.kind === 'bridge' || one.kind === 'bond' || one.kind === 'vlan') return one.kind;
+  if (one.kind === 'veth' && /^veth\d+i\d+$/.test(one.name)) return undefined;
+  return one.kind === undefined || one.kind === 'veth' ? 'eth' : undefined;
+}
+
+const isWanted = (row: NetworkRow, type: string | undefined): boolean => {
+  if (type === undefined || type === 'include_sdn') return true;
+  if (type === 'any_bridge' || type === 'any_local_bridge')
+    return row.type === 'bridge' || row.type === 'OVSBridge';
+  return row.type === type;
+};
+
+/** Defined interfaces in the order of the file, then the others in the kernel's. */
+export function networkRows(
+  links: readonly NetworkInterface[],
+  definitions: readonly Definition[],
+  type: string | undefined,
+): NetworkRow[] {
+  const byName = new Map(links.map((link) => [link.name, link]));
+  const defined = new Set(definitions.map(({ iface }) => iface));
+  const rows = [
+    ...definitions.map((one) => ({ ...definedRow(one), ...linkFields(byName.get(one.iface)) })),
+    ...links.flatMap((link) => {
+      const kind = defined.has(link.name) ? undefined : typeOf(link);
+      return kind === undefined ? [] : [{ ...undefinedRow(link, kind, links), ...linkFields(link) }];
+    }),
+  ];
+  return rows.filter((row) => isWanted(row, type)).map((row, at) => ({ ...row, priority: at + 1 }));
+}
+
+function definedRow(definition: Definition): NetworkRow {
+  const { autostart, families, options, options6, bridge_vlan_aware: aware, ...fields } = definition;
+  return {
+    ...fields,
+    ...split(definition.cidr, ''),
+    ...split(definition.cidr6, '6'),
+    ...(autostart ? { autostart: 1 as const } : {}),
+    ...(aware ? { bridge_vlan_aware: 1 as const } : {}),
+    families: [...families],
+    ...(options ? { options: [...options] } : {}),
+    ...(options6 ? { options6: [...options6] } : {}),
+  } as NetworkRow;
+}
+
+/** Address and netmask beside the CIDR, as clients expect them. */
+function split(cidr: string | undefined, end: '' | '6'): object {
+  const [address, prefix] = cidr?.split('/') ?? [];
+  if (address === undefined || prefix === undefined) return {};
+  return { [`address${end}`]: address, [`netmask${end}`]: end === '' ? prefix : Number(prefix) };
+}
+
+/** Of what no file defines, the present state. */
+function undefinedRow(link: NetworkInterface, type: string, links: readonly NetworkInterface[]): NetworkRow {
+  const global = link.addresses.filter((address) => address.scope === 'global');
+  const v4 = global.find((address) => address.family === 'inet');
+  const v6 = global.find((address) => address.family === 'inet6');
+  const [cidr, cidr6] = [v4, v6].map((one) => one && `${one.address}/${one.prefix}`);
+  const ports = links.filter((other) => other.master === link.name).map((other) => other.name);
+  return {
+    iface: link.name,
+    type,
+    method: v4 ? 'static' : 'manual',
+    method6: v6 ? 'static' : 'manual',
+    ...(cidr === undefined ? {} : { cidr, ...split(cidr, '') }),
+    ...(cidr6 === undefined ? {} : { cidr6, ...split(cidr6, '6') }),
+    mtu: link.mtu,
+    ...(type === 'bridge' ? { bridge_ports: ports.join(' ') } : {}),
+  };
+}
+
+/** What only the running system knows. */
+function linkFields(link: NetworkInterface | undefined): Partial<NetworkRow> {
+  if (!link) return {};
+  const speed = Number(readLinkFile(link.name, 'speed'));
+  const guests = /^(bridge|openvswitch)$/.test(link.kind ?? '') ? connectedGuests(link.name) : [];
+  const lacp = link.kind === 'bond' ? bondState(link.name) : undefined;
+  return {
+    exists: 1,
+    ...(link.up ? { active: 1 as const } : {}),
+    carrier: link.carrier ? 1 : 0,
+    ...(link.mac === undefined ? {} : { hwaddr: link.mac }),
+    ...(speed > 0 ? { speed } : {}),
+    ...(guests.length > 0 ? { guests } : {}),
+    ...(lacp === undefined ? {} : { lacp }),
+  };
+}
+
+/** Some of these files cannot be read while the interface is down. */
+function readLinkFile(name: string, file: string): string {
+  try {
+    return readTextIfPresent(`/sys/class/net/${name}/${file}`)?.trim() ?? '';
+  } catch {
+    return '';
+  }
+}
+
+/** For LACP the ports that carry traffic, by the aggregator that they share; else the active port. */
+function bondState(name: string): string | undefined {
+  const active = readLinkFile(name, 'bonding/active_slave');
+  if (active !== '') return active;
+  if (!readLinkFile(name, 'bonding/mode').startsWith('802.3ad')) return undefined;
+  const aggregator = readLinkFile(name, 'bonding/ad_aggregator');
+  const ports = readdirSync(`/sys/class/net/${name}`)
+    .filter((one) => one.startsWith('lower_'))
+    .map((one) => one.slice('lower_'.length));
+  const joined = ports.filter((port) => readLinkFile(port, 'bonding_slave/ad_aggregator_id') === aggregator);
+  return joined.join(' ');
+}

@@ -1,0 +1,110 @@
+/** A change of the host's network on trial: its state, and how people end it. Applying is a task, see api/handlers/node/node-tasks.ts. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import {
+  nodeNetworkChange,
+  nodeNetworkConfirm,
+  nodeNetworkKeep,
+  nodeNetworkMigrate,
+  nodeNetworkReturn,
+  nodeNetworkRevert,
+} from '@ryokan/api/methods/network/node-network-trial.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import { otherManager, readOnlyReason } from '../../../network/host/manager.ts';
+import { draftMigration, draftReturn, readMigration } from '../../../network/host/migration/migration.ts';
+import { hostNetwork, problemsOf } from '../../../network/host/overview.ts';
+import { isCode, readTrial, remainingSeconds, trialFolder } from '../../../network/host/trial/state.ts';
+import { activeTrial, answerTrial, keepTrial } from '../../../network/host/trial/trial.ts';
+import { isNewConnection } from '../../../network/new-connection.ts';
+import { changedLines } from '../../../util/line-diff.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { type HandlerTable, Reply } from '../../handler-table.ts';
+
+/** The network manager that the host can be migrated from, or that it can return to. */
+function migrationState(): { manager?: string; former?: string } {
+  const manager = otherManager();
+  const former = readMigration()?.manager;
+  return manager ? { manager } : former ? { former } : {};
+}
+
+export function trialHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { membership, settings } = services;
+  table.on(nodeNetworkChange, async (_params, { connectedAt }) => {
+    const network = await hostNetwork();
+    const { current, draft } = network;
+    const reason = readOnlyReason();
+    const trial = readTrial(trialFolder(services));
+    const address = membership.members?.nodes[settings.node]?.address;
+    const problems = reason ? [] : await problemsOf(network, address);
+    // A page that asks over and over shows by that whether the node can be reached.
+    const close =
+      trial?.phase === 'waiting' && !(await isNewConnection(services, connectedAt, trial.loadedAt));
+    const answer = {
+      ...(reason ? { reason: reason.toJSON() } : {}),
+      ...migrationState(),
+      diff: draft === undefined ? [] : changedLines(current, draft),
+      problems: problems.map(({ text, ...one }) => ({ ...one, text: text.text, message: text.toJSON() })),
+      ...(trial
+        ? {
+            trial: {
+              phase: trial.phase,
+              remaining: remainingSeconds(trial),
+              checks: [...trial.checks],
+              ...withTexts({ log: trial.log }),
+            },
+          }
+        : {}),
+    };
+    return close ? new Reply(answer, {}, { close }) : answer;
+  });
+  table.on(
+    nodeNetworkKeep,
+    async (_params, { connectedAt }) => {
+      await keepTrial(services, connectedAt);
+      return null;
+    },
+    { plan: () => void rehearsed('keeps the network configuration that is on trial') },
+  );
+  table.on(
+    nodeNetworkRevert,
+    async () => {
+      await answerTrial(services, 'revert');
+      return null;
+    },
+    { plan: () => void rehearsed('reverts the network configuration that is on trial') },
+  );
+  for (const [method, draft, what] of [
+    [nodeNetworkMigrate, draftMigration, 'drafts a configuration of ifupdown2'],
+    [nodeNetworkReturn, draftReturn, 'drafts the return to the previous network manager'],
+  ] as const)
+    table.on(
+      method,
+      async () => {
+        await draft();
+        return null;
+      },
+      { plan: () => void rehearsed(what) },
+    );
+  const demandCode = (node: string, code: string) => {
+    const trial = activeTrial(services);
+    if (node !== settings.node || !trial || !isCode(trial, code))
+      throw new RyokanError(
+        'forbidden',
+        msg('network.wrongCode')`This confirmation code is not valid on this node, or has expired.`,
+      );
+  };
+  table.on(
+    nodeNetworkConfirm,
+    async ({ node, 'confirmation-code': code }, { connectedAt }) => {
+      demandCode(node, code);
+      await keepTrial(services, connectedAt);
+      return null;
+    },
+    {
+      plan({ node, 'confirmation-code': code }) {
+        demandCode(node, code);
+        rehearsed('keeps the network configuration that is on trial');
+      },
+    },
+  );
+}

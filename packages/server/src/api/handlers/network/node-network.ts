@@ -1,0 +1,168 @@
+/** The host's network: interfaces, name servers, /etc/hosts. Changes of interfaces go to a draft; network/host applies it. */
+import { createHash } from 'node:crypto';
+import { digestMismatch, ParameterError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import {
+  nodeDns,
+  nodeDnsSet,
+  nodeHosts,
+  nodeHostsSet,
+  nodeNetstat,
+  nodeNetwork,
+  nodeNetworkCreate,
+  nodeNetworkDelete,
+  nodeNetworkDiscard,
+  nodeNetworkGet,
+  nodeNetworkSet,
+} from '@ryokan/api/methods/network/node-network.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readUserConfig } from '../../../access/access-documents.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
+import { networkTraffic } from '../../../host/process/procfs.ts';
+import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
+import { changeDraft } from '../../../network/host/draft.ts';
+import {
+  addInterface,
+  changeInterface,
+  type InterfaceFields,
+  removeInterface,
+} from '../../../network/host/edit.ts';
+import { demandChangeable } from '../../../network/host/manager.ts';
+import { discardMigration } from '../../../network/host/migration/migration.ts';
+import { hostNetwork, isPhysical } from '../../../network/host/overview.ts';
+import type { InterfacesFile } from '../../../network/interfaces-file.ts';
+import { changedLines } from '../../../util/line-diff.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
+import { networkRows } from './network-rows.ts';
+
+export function nodeNetworkHandlers(table: HandlerTable, services: DaemonServices): void {
+  interfaceHandlers(table, services);
+  nameHandlers(table);
+}
+
+function interfaceHandlers(table: HandlerTable, services: DaemonServices): void {
+  table.on(nodeNetwork, async ({ node, type }, call) => {
+    const { links, definitions, current, draft } = await hostNetwork();
+    const rows = networkRows(links, definitions, type).filter(
+      (row) => row.type !== 'bridge' || seesBridge(services.store, call, row.iface),
+    );
+    const changes = draft === undefined ? '' : changedLines(current, draft).join('\n');
+    return changes === '' || !call.can(`/nodes/${node}`, ['Sys.Audit']) ? rows : new Reply(rows, { changes });
+  });
+  table.on(nodeNetworkGet, async ({ iface }) => {
+    const { links, definitions } = await hostNetwork();
+    const row = networkRows(links, definitions, undefined).find((one) => one.iface === iface);
+    if (!row) throw new ParameterError({ iface: msg('network.ifaceMissing')`interface does not exist` });
+    const { iface: _name, ...fields } = row;
+    return fields;
+  });
+  table.on(nodeNetstat, () =>
+    [...networkTraffic()].flatMap(([name, { received, sent }]) => {
+      const [, vmid, index] = /^(?:tap|veth)(\d+)i(\d+)$/.exec(name) ?? [];
+      return vmid === undefined
+        ? []
+        : [{ vmid, dev: `net${index}`, in: String(sent), out: String(received) }];
+    }),
+  );
+  const change = (edit: (file: InterfacesFile) => void) => async () => {
+    demandChangeable();
+    await changeDraft(edit);
+    return null;
+  };
+  const plan = (what: string) => ({
+    plan: ({ iface }: { iface: string }) => {
+      demandChangeable();
+      rehearsed(`${what} ${iface} in the pending network configuration`);
+    },
+  });
+  table.on(
+    nodeNetworkCreate,
+    (params) => change((file) => addInterface(file, params.iface, fieldsOf(params)))(),
+    plan('adds'),
+  );
+  table.on(
+    nodeNetworkSet,
+    ({ delete: removed, ...params }) =>
+      change((file) =>
+        changeInterface(file, params.iface, fieldsOf(params), removed, isPhysical(params.iface)),
+      )(),
+    plan('changes'),
+  );
+  table.on(
+    nodeNetworkDelete,
+    ({ iface }) => change((file) => removeInterface(file, iface))(),
+    plan('removes'),
+  );
+  table.on(
+    nodeNetworkDiscard,
+    async () => {
+      await discardMigration();
+      return null;
+    },
+    { plan: () => void rehearsed('discards the pending network configuration') },
+  );
+}
+
+const fieldsOf = ({
+  node: _node,
+  iface: _iface,
+  ...fields
+}: ParamsOf<typeof nodeNetworkCreate>): InterfaceFields => fields;
+
+/** The bridges of others are none of the caller's business; being let onto one of its VLANs is enough to see a bridge. */
+function seesBridge(store: ConfigStore, call: Call, bridge: string): boolean {
+  const path = `/sdn/zones/localnetwork/${bridge}`;
+  const sees = (one: string) => call.can(one, ['SDN.Audit', 'SDN.Use'], true);
+  if (sees(path)) return true;
+  return [...readUserConfig(store).acl.keys()].some((one) => one.startsWith(`${path}/`) && sees(one));
+}
+
+const digestOf = (text: string): string => createHash('sha1').update(text).digest('hex');
+
+function nameHandlers(table: HandlerTable): void {
+  table.on(nodeDns, () => {
+    const text = readTextIfPresent(systemFile('resolv.conf')) ?? '';
+    const servers = [...text.matchAll(/^nameserver\s+(\S+)/gm)].map((match) => match[1] as string);
+    const search = /^(?:search|domain)\s+(.+)$/m.exec(text)?.[1]?.trim();
+    return {
+      ...(search === undefined ? {} : { search }),
+      ...Object.fromEntries(servers.slice(0, 3).map((server, i) => [`dns${i + 1}`, server])),
+    };
+  });
+  table.on(
+    nodeDnsSet,
+    async ({ search, dns1, dns2, dns3 }) => {
+      const path = systemFile('resolv.conf');
+      const servers = [dns1, dns2, dns3].filter((server) => server !== undefined);
+      await writeSystemFile(path, resolvConf(readTextIfPresent(path) ?? '', search, servers));
+      return null;
+    },
+    { plan: () => void rehearsed('changes /etc/resolv.conf') },
+  );
+  table.on(nodeHosts, () => {
+    const data = readTextIfPresent(systemFile('hosts')) ?? '';
+    return { data, digest: digestOf(data) };
+  });
+  table.on(
+    nodeHostsSet,
+    async ({ data, digest }) => {
+      const path = systemFile('hosts');
+      const present = digestOf(readTextIfPresent(path) ?? '');
+      if (digest !== undefined && digest !== present) throw digestMismatch();
+      await writeSystemFile(path, data === '' || data.endsWith('\n') ? data : `${data}\n`);
+      return null;
+    },
+    { plan: () => void rehearsed('replaces /etc/hosts') },
+  );
+}
+
+/** Replaces the lines of names and servers; options and comments stay. */
+export function resolvConf(text: string, search: string, servers: readonly string[]): string {
+  const others = text
+    .split('\n')
+    .filter((line) => line !== '' && !/^(search|domain|nameserver)\s/.test(line));
+  return [`search ${search}`, ...servers.map((server) => `nameserver ${server}`), ...others, ''].join('\n');
+}

@@ -1,0 +1,65 @@
+/** Restart and shutdown of the node's machine, and the parts of HA that go with them. */
+import { existsSync } from 'node:fs';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import { nodeLeaveHa, nodePower, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { runningVmids } from '../../../guests/running.ts';
+import { testWatchdog } from '../../../ha/runtime/watchdog-test.ts';
+import { demandWatchdog } from '../../../host/hardware/watchdog.ts';
+import { ownsMachine } from '../../../host/node-settings.ts';
+import { run } from '../../../host/process/exec.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+/** Milliseconds for which an answer waits for HA. */
+const patience = 10_000;
+
+export function powerHandlers(table: HandlerTable, { ha, paths, settings }: DaemonServices): void {
+  const demandMachine = () => {
+    if (ownsMachine(paths)) return;
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'node.sharesMachine',
+      )`Node '${settings.node}' shares its machine with others (its data is not in the usual folder), so it cannot restart it`,
+    );
+  };
+  const demandPower = () => {
+    demandMachine();
+    if (!existsSync('/run/systemd/system'))
+      throw new RyokanError(
+        'unsupported',
+        msg('node.noSystemd')`systemd does not run this machine; restart or shut it down yourself`,
+      );
+  };
+  const power = async ({ command }: ParamsOf<typeof nodePower>) => {
+    demandPower();
+    await run('systemctl', ['--no-block', command === 'reboot' ? 'reboot' : 'poweroff']);
+    return null;
+  };
+  table.on(nodePower, power, { plan: demandPower });
+  table.on(nodeLeaveHa, async ({ ending }) => {
+    const isDone = await ha.leave(ending === 'none' ? undefined : ending, patience);
+    const done: 0 | 1 = isDone ? 1 : 0;
+    return { done };
+  });
+  const demandIdleMachine = () => {
+    demandMachine();
+    const running = runningVmids(paths);
+    if (running.length > 0)
+      throw new RyokanError(
+        'state',
+        msg(
+          'ha.testWithGuests',
+        )`The test resets this node. Shut its guests down or migrate them first: ${running.join(', ')}`,
+      );
+  };
+  const resetByWatchdog = async () => {
+    demandIdleMachine();
+    await testWatchdog(paths, await demandWatchdog(settings.watchdog));
+    return null;
+  };
+  // Not the choice of the watchdog, which may load a module.
+  table.on(nodeTestWatchdog, resetByWatchdog, { plan: demandIdleMachine });
+}

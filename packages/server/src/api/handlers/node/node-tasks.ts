@@ -1,0 +1,141 @@
+/** Tasks of the node as a whole; the handlers of its questions stand in nodes.ts, which only the daemon loads. */
+
+import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { nodeNetworkApply, nodeNetworkPin } from '@ryokan/api/methods/network/node-network-trial.ts';
+import {
+  nodeNatBridge,
+  nodeNatBridgeRemove,
+  nodeRecoverGuests,
+  nodeStartall,
+  nodeStopall,
+} from '@ryokan/api/methods/node/nodes.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
+import { demandRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
+import { armHa, disarmHa } from '../../../ha/pause.ts';
+import { applyFirewall } from '../../../network/firewall/guard.ts';
+import { hostNetwork, problemsOf } from '../../../network/host/overview.ts';
+import { pinNames } from '../../../network/host/pinned-names.ts';
+import { isError } from '../../../network/host/problems.ts';
+import { trialSeconds } from '../../../network/host/trial/state.ts';
+import { demandApplicable, followTrial, startTrial } from '../../../network/host/trial/trial.ts';
+import {
+  createNatBridge,
+  demandNatBridge,
+  demandPossibleNatBridge,
+  removeNatBridge,
+} from '../../../network/nat-bridge.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+
+const vmids = (text: string | undefined): Set<number> | undefined =>
+  text === undefined ? undefined : new Set(splitList(text).map(Number));
+
+/** The caller must have the power over each guest named, or with none named over all (privileges on /). */
+function demandPower(call: Call, only: Set<number> | undefined): void {
+  if (!only) return call.demand('/', ['VM.PowerMgmt']);
+  for (const vmid of only) call.demand(`/vms/${vmid}`, ['VM.PowerMgmt']);
+}
+
+export function nodeTaskHandlers(table: HandlerTable, services: Services): void {
+  table.onTask(nodeStartall, {
+    check: (params, call) => demandPower(call, vmids(params.vms)),
+    run: (params, task) =>
+      startInOrder(services, { only: vmids(params.vms), force: params.force === true }, task),
+  });
+  table.onTask(nodeStopall, {
+    check: (params, call) => demandPower(call, vmids(params.vms)),
+    run: (params, task) => {
+      const { timeout = 180, 'force-stop': forceStop = true } = params;
+      return stopInOrder(services, { only: vmids(params.vms), timeout, forceStop }, task);
+    },
+  });
+  table.onTask(nodeRecoverGuests, {
+    async check({ source, vms, 'powered-off': isOff }) {
+      if (!isOff)
+        throw new ParameterError({
+          'powered-off': msg(
+            'cluster.recoverUnconfirmed',
+          )`Make sure that node '${source}' is powered off, then confirm it with this option`,
+        });
+      await demandRecoverable(services, { source, only: vmids(vms) });
+    },
+    async run({ source, vms, start }, task) {
+      const only = new Set(await recoverGuests(services, { source, only: vmids(vms) }, task.user, task));
+      if (start && only.size > 0) await startInOrder(services, { only, force: false }, task);
+    },
+  });
+  table.onTask(nodeNetworkApply, {
+    async check({ node }) {
+      const network = await hostNetwork();
+      demandApplicable(services);
+      const members = services.membership.members;
+      const problems = await problemsOf(network, members?.nodes[node]?.address);
+      const errors = problems.filter(isError);
+      if (errors.length > 0)
+        throw new RyokanError(
+          'state',
+          msg(
+            'network.notApplicable',
+          )`The pending network configuration has errors: ${errors.map(({ text }) => text.text).join(' ')}`,
+        );
+    },
+    plan: () => void rehearsed('loads the pending network configuration on trial'),
+    async run({ node, 'confirmation-code': code, 'revert-after': seconds = trialSeconds }, task) {
+      const nodes = Object.entries(services.membership.members?.nodes ?? {});
+      const members = nodes
+        .filter(([name]) => name !== node)
+        .map(([, { address, port }]) => ({ kind: 'member' as const, host: address, port }));
+      const loadRules = () => applyFirewall(services).catch((error: unknown) => task.warn(textOf(error)));
+      const report = (line: AnyText) => {
+        task.log(line);
+        // The ways of administration are open to the networks around the node, and these may be others now.
+        if (line instanceof Text && line.id === 'network.trialWaits') void loadRules();
+      };
+      await disarmHa(services, task.signal);
+      // The trial goes on without this task: it ends when the time is over.
+      const end = await startTrial(services, { user: task.user, code, members, seconds })
+        .then(() => followTrial(services, report, task.signal))
+        // Where it fails, the daemon tries again.
+        .finally(() => armHa(services).catch((error: unknown) => task.warn(textOf(error))));
+      await loadRules();
+      if (end?.phase !== 'kept')
+        throw new RyokanError(
+          'failed',
+          msg('network.reverted')`The network change was reverted: ${end?.reason ?? ''}`,
+        );
+    },
+  });
+  table.onTask(nodeNetworkPin, {
+    plan: () => void rehearsed('ties the names of the network interfaces to their MAC addresses'),
+    async run(_params, task) {
+      const names = await pinNames();
+      task.log(
+        names.length === 0
+          ? msg('network.alreadyPinned')`The names of all physical network interfaces are pinned already.`
+          : msg('network.pinned')`Pinned to their MAC addresses: ${names.join(', ')}`,
+      );
+    },
+  });
+  table.onTask(nodeNatBridge, {
+    plan({ iface: name = 'vmbr0', cidr }) {
+      const request = { name, ...(cidr === undefined ? {} : { cidr }) };
+      const text = `creates the bridge ${name} with DHCP and NAT`;
+      if (!demandPossibleNatBridge(services, request)) rehearsed(text);
+    },
+    async run({ iface = 'vmbr0', cidr }, task) {
+      const request = { name: iface, ...(cidr === undefined ? {} : { cidr }) };
+      const { bridge } = await createNatBridge(services, request, task);
+      task.log(msg('network.dhcpRange')`DHCP range: ${bridge.dhcpStart} to ${bridge.dhcpEnd}`);
+    },
+  });
+  table.onTask(nodeNatBridgeRemove, {
+    plan({ iface }) {
+      const bridge = demandNatBridge(services, iface);
+      if (bridge) rehearsed(`removes the bridge ${bridge.name}; guests on it lose their network connection`);
+    },
+    run: ({ iface }, task) => removeNatBridge(services, iface, task),
+  });
+}

@@ -1,0 +1,134 @@
+/** Questions about this node. */
+import { existsSync } from 'node:fs';
+import { version as kernelVersion, release } from 'node:os';
+import { join } from 'node:path';
+import {
+  nodeAcceleratorSet,
+  nodeIndex,
+  nodeNatBridgeLeases,
+  nodeReviews,
+  nodeStatus,
+  nodesList,
+  nodeTime,
+  nodeVersion,
+  nodeWarnings,
+} from '@ryokan/api/methods/node/nodes.ts';
+import { withTexts } from '@ryokan/api/text.ts';
+import { hasInitialPassword } from '../../../access/auth/initial-password.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import { usesToReview } from '../../../guests/legacy-approvals.ts';
+import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
+import { cpuInfo, loadAverage, uptime } from '../../../host/process/procfs.ts';
+import { apiVersion } from '../../../host/version.ts';
+import { isBridge } from '../../../network/bridge.ts';
+import { natBridge, natLeases } from '../../../network/nat-bridge.ts';
+import { initialPasswordWarning, nodeWarningsOf } from '../../../node/health/warnings.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { childrenOf } from '../../directory.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+export function nodeHandlers(table: HandlerTable, services: DaemonServices): void {
+  stateHandlers(table, services);
+  networkHandlers(table, services);
+}
+
+function stateHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { paths, resources, sampler, settings } = services;
+  table.on(nodesList, (_params, call) => {
+    resources.updateNode();
+    return resources.list('node').map((row) => {
+      const { id, node = settings.node, level = '', uptime: up, ...measured } = row;
+      const base = {
+        id,
+        node,
+        type: 'node',
+        status: 'online' as const,
+        level,
+        ssl_fingerprint: services.certificate.fingerprint,
+      };
+      if (!call.can(`/nodes/${node}`, ['Sys.Audit'])) return base;
+      const { cpu, maxcpu, mem, maxmem, disk, maxdisk } = measured;
+      return { ...base, uptime: up, cpu, maxcpu, mem, maxmem, disk, maxdisk };
+    });
+  });
+  table.on(nodeIndex, () => childrenOf(nodeIndex, 'name'));
+  table.on(nodeVersion, () => apiVersion);
+  table.on(nodeStatus, async () => {
+    const sample = sampler.node();
+    const { memory, root } = sample;
+    const cpu = cpuInfo();
+    const { accelerator, reason } = services.accelerator();
+    return {
+      cpu: sample.cpu,
+      wait: sample.wait,
+      idle: 0,
+      uptime: Math.floor(uptime()),
+      loadavg: loadAverage().map((one) => one.toFixed(2)),
+      memory: {
+        total: memory.total,
+        used: memory.total - memory.available,
+        free: memory.free,
+        available: memory.available,
+      },
+      swap: { total: memory.swapTotal, free: memory.swapFree, used: memory.swapTotal - memory.swapFree },
+      rootfs: { total: root.total, free: root.free, avail: root.available, used: root.total - root.free },
+      cpuinfo: {
+        model: cpu.model,
+        cpus: cpu.cpus,
+        cores: cpu.cores,
+        sockets: cpu.sockets,
+        mhz: String(cpu.mhz),
+        hvm: accelerator === 'kvm' ? '1' : '0',
+        flags: cpu.flags.join(' '),
+        user_hz: 100,
+      },
+      kversion: `Linux ${release()} ${kernelVersion()}`,
+      'current-kernel': { sysname: 'Linux', release: release(), version: kernelVersion(), machine: 'x86_64' },
+      'boot-info': { mode: existsSync('/sys/firmware/efi') ? ('efi' as const) : ('legacy-bios' as const) },
+      pveversion: `pve-manager/${apiVersion.version}/${apiVersion.repoid}`,
+      qemuversion: await qemuVersion(join(paths.run, 'qemu-version')),
+      accelerator: { name: accelerator, ...withTexts({ reason }) },
+    };
+  });
+  table.on(
+    nodeAcceleratorSet,
+    async ({ accelerator }) => {
+      const result = await services.setAccelerator(accelerator);
+      return { ...result, reason: String(result.reason) };
+    },
+    { plan: ({ accelerator }) => void rehearsed(`runs guests with '${accelerator}' from their next start`) },
+  );
+  table.on(nodeTime, () => {
+    const time = Math.floor(Date.now() / 1000);
+    const timezone =
+      readTextIfPresent('/etc/timezone')?.trim() || Intl.DateTimeFormat().resolvedOptions().timeZone || 'UTC';
+    return { time, localtime: time - new Date().getTimezoneOffset() * 60, timezone };
+  });
+  table.on(nodeWarnings, async () => [
+    ...((await hasInitialPassword(services.store, services.paths)) ? [initialPasswordWarning] : []),
+    ...(await nodeWarningsOf(services)),
+  ]);
+  table.on(nodeReviews, async () =>
+    (await usesToReview(services)).map((one) => ({ ...one, paths: [...one.paths] })),
+  );
+}
+
+function networkHandlers(table: HandlerTable, services: DaemonServices): void {
+  table.on(nodeNatBridgeLeases, () => {
+    const bridge = natBridge(services);
+    if (!bridge) return { active: 0 as const, leases: [] };
+    const leases = natLeases(services).map((lease) => ({
+      ip: lease.address,
+      mac: lease.mac,
+      expires: lease.expires,
+      ...(lease.hostname === undefined ? {} : { hostname: lease.hostname }),
+    }));
+    return {
+      iface: bridge.name,
+      cidr: `${bridge.address}/${bridge.prefix}`,
+      active: isBridge(bridge.name) ? (1 as const) : (0 as const),
+      leases,
+    };
+  });
+}

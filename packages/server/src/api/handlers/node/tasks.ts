@@ -1,0 +1,73 @@
+/** Tasks of this node: lists, states, logs. */
+
+import { forbidden, ParameterError } from '@ryokan/api/errors.ts';
+import { nodeNetworkApply } from '@ryokan/api/methods/network/node-network-trial.ts';
+import { taskIndex, taskList, taskLog, taskStatus, taskStop } from '@ryokan/api/methods/node/tasks.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { TaskRow } from '../../../tasks/tasks.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { childrenOf } from '../../directory.ts';
+import { TextReply } from '../../dispatcher.ts';
+import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
+import { maySeeTask, mayStopTask, taskRow, visibleTasks } from '../../policy/task-access.ts';
+import { TrialContact } from '../network/implicit-confirm.ts';
+
+export function taskHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { tasks, settings } = services;
+  const contact = new TrialContact(services);
+  const find = (upid: string, call: Call): TaskRow => {
+    const row = tasks.get(upid);
+    if (!row) throw new ParameterError({ upid: msg('task.unknown')`no such task` });
+    if (!maySeeTask(call, row)) {
+      throw forbidden(`/nodes/${row.node}`, ['Sys.Audit']);
+    }
+    return row;
+  };
+  table.on(taskList, (params, call) => {
+    const { userfilter, statusfilter, node: _node, ...filter } = params;
+    const { rows, total } = tasks.list({
+      ...filter,
+      ...(userfilter === undefined ? {} : { user: userfilter }),
+      ...(statusfilter === undefined ? {} : { statusfilter: splitList(statusfilter) }),
+      ...visibleTasks(call, settings.node),
+    });
+    const data = rows.map((row) => ({
+      ...taskRow(row),
+      ...(row.endtime === undefined ? { status: 'RUNNING' } : {}),
+    }));
+    return new Reply(data, total > 0 ? { total } : {});
+  });
+  table.on(taskIndex, ({ upid }, call) => {
+    find(upid, call);
+    return childrenOf(taskIndex, 'name');
+  });
+  table.on(taskStatus, async ({ upid }, call) => {
+    const { endtime, status, ...row } = taskRow(find(upid, call));
+    if (endtime !== undefined) return { ...row, status: 'stopped' as const, exitstatus: status };
+    const close = row.type === nodeNetworkApply.task?.type && (await contact.noted(call));
+    return new Reply({ ...row, status: 'running' }, {}, close ? { close } : undefined);
+  });
+  table.on(taskLog, async ({ upid, start = 0, limit = 50, download, texts }, call) => {
+    find(upid, call);
+    const { lines, total } = await tasks.log(upid, download ? 0 : start, download ? 0 : limit);
+    if (download) {
+      const left = total - lines.length;
+      const note =
+        left > 0 ? `[${left} more lines. The complete log is in the folder log/tasks on the node]\n` : '';
+      return new TextReply(`${lines.join('\n')}\n${note}`, `task-${upid}.log`) as never;
+    }
+    const known = texts ? await tasks.logTexts(upid) : undefined;
+    const data = lines.map((t, i) => {
+      const text = known?.get(t);
+      return { n: start + i + 1, t, ...(text ? { texts: { t: text } } : {}) };
+    });
+    return new Reply(data.length > 0 ? data : [{ n: 1, t: 'no content' }], { total });
+  });
+  table.on(taskStop, async ({ upid }, call) => {
+    const row = find(upid, call);
+    if (!mayStopTask(call, row)) call.demand(`/nodes/${row.node}`, ['Sys.Modify']);
+    await tasks.stop(upid);
+    return null;
+  });
+}

@@ -1,0 +1,302 @@
+/** Disks of the node, and the storages that are made of them. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import {
+  disksDirectoryCreate,
+  disksDirectoryList,
+  disksDirectoryRemove,
+  disksIndex,
+  disksInitGpt,
+  disksList,
+  disksLvmCreate,
+  disksLvmList,
+  disksLvmRemove,
+  disksSmart,
+  disksThinCreate,
+  disksThinList,
+  disksThinRemove,
+  disksWipe,
+  disksZfsCreate,
+  disksZfsList,
+  disksZfsRead,
+  disksZfsRemove,
+} from '@ryokan/api/methods/storage/disks.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import type { PropertyValues } from '../../../storage/definitions.ts';
+import { createDefinition, removeFromNode } from '../../../storage/definitions.ts';
+import type { Disk } from '../../../storage/disks/disk.ts';
+import { readMountUnits } from '../../../storage/disks/mount-unit.ts';
+import { readPoolStatus } from '../../../storage/disks/pool-status.ts';
+import {
+  createDirectory,
+  createPool,
+  createThinPool,
+  createVolumeGroup,
+  initializeGpt,
+  removeDirectory,
+  removePool,
+  removeThinPool,
+  removeVolumeGroup,
+  wipe,
+} from '../../../storage/disks/prepare.ts';
+import { readDisks, requireEmpty, requireIdle } from '../../../storage/disks/read.ts';
+import { readSmart, type SmartState } from '../../../storage/disks/smart.ts';
+import type { StorageConfig } from '../../../storage/driver.ts';
+import { lvmReport } from '../../../storage/tools/lvm.ts';
+import { zfs, zfsRows } from '../../../storage/tools/zfs.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { childrenOf } from '../../directory.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+
+export function diskHandlers(table: HandlerTable, services: Services): void {
+  listHandlers(table);
+  createHandlers(table, services);
+  removeHandlers(table, services);
+}
+
+function listHandlers(table: HandlerTable): void {
+  table.on(disksIndex, () => childrenOf(disksIndex, 'name'));
+
+  table.on(disksList, async ({ 'include-partitions': partitions, skipsmart, type }) => {
+    const disks = await readDisks();
+    const fits = ({ used, usage }: Disk) =>
+      type === undefined || used === undefined || (type === 'journal_disks' && usage.length === 0);
+    const shown = disks.filter((disk) => (partitions || !disk.parent) && fits(disk));
+    return Promise.all(
+      shown.map(async (disk) =>
+        showDisk(disk, skipsmart || disk.parent ? undefined : await healthOf(disk.path)),
+      ),
+    );
+  });
+
+  table.on(disksSmart, async ({ disk, healthonly }) => {
+    const { health, attributes, text, wearout } = await readSmart(disk);
+    if (healthonly) return { health };
+    const rows = attributes?.map((one) => ({
+      ...{ id: String(one.id), name: one.name, value: one.value, worst: one.worst, threshold: one.thresh },
+      ...{ fail: one.when_failed || '-', flags: one.flags.string, raw: one.raw.string },
+    }));
+    return {
+      ...{ health, type: rows ? 'ata' : 'text' },
+      ...(rows ? { attributes: rows } : { text: text ?? '' }),
+      ...(wearout === undefined ? {} : { wearout }),
+    };
+  });
+
+  table.on(disksDirectoryList, () => readMountUnits());
+
+  table.on(disksLvmList, async () => {
+    const [groups, volumes] = await Promise.all([
+      lvmReport('vgs', ['vg_name', 'vg_size', 'vg_free', 'lv_count']),
+      lvmReport('pvs', ['pv_name', 'vg_name', 'pv_size', 'pv_free']),
+    ]);
+    const children = groups.map((group) => ({
+      ...{ name: group.vg_name, size: Number(group.vg_size), free: Number(group.vg_free), leaf: 0 as const },
+      lvcount: Number(group.lv_count),
+      children: volumes
+        .filter((row) => row.vg_name === group.vg_name)
+        .map((row) => ({
+          name: row.pv_name,
+          size: Number(row.pv_size),
+          free: Number(row.pv_free),
+          leaf: 1 as const,
+        })),
+    }));
+    return { leaf: 0 as const, children };
+  });
+
+  table.on(disksThinList, async () => {
+    const fields = ['lv_name', 'vg_name', 'lv_attr', 'lv_size', 'data_percent'] as const;
+    const rows = await lvmReport('lvs', [...fields, 'lv_metadata_size', 'metadata_percent']);
+    const share = (size: string, percent: string) => Math.round((Number(size) * Number(percent)) / 100);
+    return rows
+      .filter((row) => row.lv_attr.startsWith('t'))
+      .map((row) => ({
+        ...{ lv: row.lv_name, vg: row.vg_name, lv_size: Number(row.lv_size) },
+        used: share(row.lv_size, row.data_percent),
+        metadata_size: Number(row.lv_metadata_size),
+        metadata_used: share(row.lv_metadata_size, row.metadata_percent),
+      }));
+  });
+
+  table.on(disksZfsList, async () => {
+    const rows = await zfsRows('zpool', ['name', 'size', 'free', 'alloc', 'frag', 'dedup', 'health']);
+    return rows.map(({ name, size, free, alloc, frag, dedup, health }) => ({
+      ...{ name, size: Number(size), free: Number(free), alloc: Number(alloc) },
+      ...{ frag: Number(frag) || 0, dedup: Number.parseFloat(dedup), health },
+    }));
+  });
+
+  table.on(disksZfsRead, async ({ name }) => {
+    const status = readPoolStatus(await zfs('zpool', ['status', '-P', name], 20_000));
+    return { ...status, children: [...status.children] };
+  });
+}
+
+/** The health of one disk must not keep the list from being shown. */
+const healthOf = (path: string): Promise<SmartState> => readSmart(path).catch(() => ({ health: 'UNKNOWN' }));
+
+function showDisk({ path, kind, gpt, mounted, usage, osds, ...facts }: Disk, smart: SmartState | undefined) {
+  return {
+    ...facts,
+    ...{
+      devpath: path,
+      type: kind,
+      gpt: gpt ? (1 as const) : (0 as const),
+      mounted: mounted ? (1 as const) : (0 as const),
+    },
+    ...(usage.length > 0 ? { usage: usage.join(', ') } : {}),
+    ...(smart ? { health: smart.health, wearout: smart.wearout ?? 'N/A' } : {}),
+    ...{ osdid: osds[0] ?? -1, 'osdid-list': osds.length > 0 ? [...osds] : null },
+  };
+}
+
+/** A disk that becomes a storage. */
+interface Wanted {
+  readonly name: string;
+  readonly add_storage?: boolean;
+}
+
+function createHandlers(table: HandlerTable, services: Services): void {
+  const demandFreeName = ({ name, add_storage: wanted }: Wanted, call: Call) => {
+    if (!wanted) return;
+    call.demand('/storage', ['Datastore.Allocate']);
+    if (services.storage.configs().some(({ storage }) => storage === name))
+      throw new RyokanError('exists', msg('storage.exists')`storage ID '${name}' already defined`);
+  };
+  const add = async (
+    { name, add_storage: wanted }: Wanted,
+    type: string,
+    values: PropertyValues,
+    task: TaskContext,
+  ) => {
+    // From here on the disk is what it was to be, whether or not its storage can be defined.
+    task.keep();
+    if (!wanted) return;
+    const { store, paths, settings } = services;
+    const context = { store, paths, node: settings.node, author: task.user };
+    await createDefinition(context, type, name, { nodes: settings.node, ...values });
+    task.log(msg('disk.storageAdded')`added storage '${name}'`);
+  };
+
+  table.onTask(disksInitGpt, {
+    check: async ({ disk }) => void (await requireEmpty(disk)),
+    run: ({ disk, uuid }, task) => initializeGpt(disk, uuid, task),
+  });
+
+  table.onTask(disksWipe, {
+    check: async ({ disk }) => void (await requireIdle(disk)),
+    run: ({ disk }, task) => wipe(disk, task),
+  });
+
+  table.onTask(disksDirectoryCreate, {
+    async check(params, call) {
+      demandFreeName(params, call);
+      await requireEmpty(params.device);
+    },
+    async run({ filesystem = 'ext4', ...params }, task) {
+      const { path } = await createDirectory({ ...params, filesystem }, task);
+      await add(params, 'dir', { path, is_mountpoint: 'yes' }, task);
+    },
+  });
+
+  table.onTask(disksLvmCreate, {
+    async check(params, call) {
+      demandFreeName(params, call);
+      await requireEmpty(params.device);
+    },
+    async run(params, task) {
+      await createVolumeGroup(params.device, params.name, task);
+      await add(params, 'lvm', { vgname: params.name }, task);
+    },
+  });
+
+  table.onTask(disksThinCreate, {
+    async check(params, call) {
+      demandFreeName(params, call);
+      await requireEmpty(params.device);
+    },
+    async run(params, task) {
+      await createThinPool(params.device, params.name, task);
+      await add(params, 'lvmthin', { vgname: params.name, thinpool: params.name }, task);
+    },
+  });
+
+  table.onTask(disksZfsCreate, {
+    async check(params, call) {
+      demandFreeName(params, call);
+      for (const device of splitList(params.devices)) await requireEmpty(device);
+    },
+    async run({ devices, ashift = 12, compression = 'on', ...params }, task) {
+      const draid = params['draid-config'];
+      const disks = splitList(devices);
+      await createPool({ ...params, devices: disks, draid, ashift, compression }, task);
+      await add(params, 'zfspool', { pool: params.name, sparse: true }, task);
+    },
+  });
+}
+
+interface Cleanup {
+  readonly 'cleanup-config'?: boolean;
+  readonly 'cleanup-disks'?: boolean;
+}
+
+function removeHandlers(table: HandlerTable, services: Services): void {
+  const demandCleanup = ({ 'cleanup-config': config }: Cleanup, call: Call) => {
+    if (config) call.demand('/storage', ['Datastore.Allocate']);
+  };
+  const finish = async (
+    cleanup: Cleanup,
+    disks: readonly string[],
+    uses: (config: StorageConfig) => boolean,
+    task: TaskContext,
+  ) => {
+    if (cleanup['cleanup-config']) {
+      const { store, paths, settings } = services;
+      const context = { store, paths, node: settings.node, author: task.user };
+      for (const storage of await removeFromNode(context, uses))
+        task.log(msg('disk.storageRemoved')`removed storage '${storage}'`);
+    }
+    if (cleanup['cleanup-disks']) for (const disk of disks) await wipe(disk, task);
+  };
+
+  table.onTask(disksDirectoryRemove, {
+    check: demandCleanup,
+    async run(params, task) {
+      const disks = await removeDirectory(params.name, task);
+      const path = `/mnt/pve/${params.name}`;
+      await finish(params, disks, ({ type, properties }) => type === 'dir' && properties.path === path, task);
+    },
+  });
+
+  table.onTask(disksLvmRemove, {
+    check: demandCleanup,
+    async run(params, task) {
+      const disks = await removeVolumeGroup(params.name, task);
+      await finish(params, disks, ({ properties }) => properties.vgname === params.name, task);
+    },
+  });
+
+  table.onTask(disksThinRemove, {
+    check: demandCleanup,
+    async run(params, task) {
+      const { name, 'volume-group': group } = params;
+      const disks = await removeThinPool(group, name, task);
+      const uses = ({ properties }: StorageConfig) =>
+        properties.vgname === group && properties.thinpool === name;
+      await finish(params, disks, uses, task);
+    },
+  });
+
+  table.onTask(disksZfsRemove, {
+    check: demandCleanup,
+    async run(params, task) {
+      const { name } = params;
+      const disks = await removePool(name, task);
+      const uses = ({ type, properties: { pool = '' } }: StorageConfig) =>
+        type === 'zfspool' && (pool === name || pool.startsWith(`${name}/`));
+      await finish(params, disks, uses, task);
+    },
+  });
+}

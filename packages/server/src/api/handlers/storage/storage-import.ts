@@ -1,0 +1,52 @@
+/** What is in a file that could be imported, and configuration files of Proxmox VE. */
+
+import { stat } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import {
+  hostImportMetadata,
+  importMetadata,
+  lxcImportConfig,
+  qemuImportConfig,
+} from '@ryokan/api/methods/storage/storage-import.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { describeImport } from '../../../import/describe.ts';
+import { importConfig } from '../../../import/foreign-config.ts';
+import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { volumeIdOf } from '../../../storage/volume-requests.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { demandSight } from './storage.ts';
+
+export function storageImportHandlers(table: HandlerTable, services: Services): void {
+  const { storage: manager } = services;
+  table.on(importMetadata, async (params, call) => {
+    const { storage, volid } = volumeIdOf(params);
+    demandSight(call, storage);
+    const volume = await manager.info(volid);
+    demandReadVolume(call, { ...volume, storage });
+    if (volume.content !== 'import') {
+      throw new RyokanError(
+        'unsupported',
+        msg(
+          'import.wrongContent',
+        )`'${volid}' has the content type '${volume.content}'. Upload the file again with the content type 'import'`,
+      );
+    }
+    return describeImport({ path: await manager.path(volid), source: volid }, call.signal);
+  });
+
+  table.on(hostImportMetadata, async ({ path }, call) => {
+    const stats = await stat(path).catch(() => undefined);
+    if (!stats?.isFile())
+      throw new RyokanError('not-found', msg('import.noFile')`file '${path}' does not exist`);
+    return describeImport({ path, source: path }, call.signal);
+  });
+
+  table.on(qemuImportConfig, async ({ vmid, config }, call) => ({
+    missing: await importConfig(services, 'qemu', vmid, config, call.user),
+  }));
+
+  table.on(lxcImportConfig, async ({ vmid, config }, call) => ({
+    missing: await importConfig(services, 'lxc', vmid, config, call.user),
+  }));
+}

@@ -1,0 +1,438 @@
+/** Storages: definitions, state, content, uploads and downloads. */
+
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import {
+  nodeStorageIdentity,
+  nodeStorageIndex,
+  nodeStorageList,
+  nodeStorageStatus,
+  queryUrlMetadata,
+  storageCreate,
+  storageDelete,
+  storageDownload,
+  storageList,
+  storageRead,
+  storageUpdate,
+  storageUpload,
+  volumeAllocate,
+  volumeCopy,
+  volumeDelete,
+  volumeInfo,
+  volumeList,
+  volumePath,
+  volumeUpdate,
+} from '@ryokan/api/methods/storage/storage.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../../../cluster/members-document.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { checkCopy, copyVolume } from '../../../storage/copy.ts';
+import { keyFileFor } from '../../../storage/datastore/data-key.ts';
+import { freeSpace } from '../../../storage/datastore/free-space.ts';
+import {
+  createDefinition,
+  type DefinitionContext,
+  listDefinitions,
+  removeDefinition,
+  showDefinition,
+  updateDefinition,
+} from '../../../storage/definitions.ts';
+import { demandGroupOn } from '../../../storage/disks/group-on-lun.ts';
+import type { StorageCapabilities } from '../../../storage/driver.ts';
+import type { StorageSummary, Volume } from '../../../storage/manager.ts';
+import { orphansOf } from '../../../storage/orphans.ts';
+import { demandProtectable } from '../../../storage/protection-limit.ts';
+import { backendId, isForNode } from '../../../storage/storage-config.ts';
+import { copyToNode } from '../../../storage/streams/node-copy.ts';
+import { queryUrl } from '../../../storage/uploads/download.ts';
+import { checkDownload, checkUpload, fetchUrl, receiveUpload } from '../../../storage/uploads/incoming.ts';
+import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { demandChangeVolume, demandReadVolume, mayReadVolume } from '../../../storage/volume-access.ts';
+import { allocateVolume, demandUnused, volumeIdOf } from '../../../storage/volume-requests.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { withTimeLimit } from '../../../util/timeout.ts';
+import { childrenOf } from '../../directory.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+import { demandSnippetChange } from '../../policy/snippet-access.ts';
+import { urlReach } from '../../policy/url-policy.ts';
+
+export function storageHandlers(table: HandlerTable, services: Services): void {
+  definitionHandlers(table, services);
+  stateHandlers(table, services);
+  contentHandlers(table, services);
+  removalHandlers(table, services);
+  incomingHandlers(table, services);
+}
+
+const maySee = (call: Call, storage: string): boolean =>
+  call.can(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+
+function definitionHandlers(table: HandlerTable, services: Services): void {
+  const contextOf = (call: Call): DefinitionContext => ({
+    store: services.store,
+    node: services.settings.node,
+    paths: services.paths,
+    author: call.user,
+  });
+
+  table.on(storageList, ({ type }, call) => {
+    const { definitions, digest } = listDefinitions(services);
+    return definitions
+      .filter((config) => (type === undefined || config.type === type) && maySee(call, config.storage))
+      .map((config) => showDefinition(config, digest));
+  });
+
+  table.on(storageRead, ({ storage }) => {
+    const { digest } = listDefinitions(services);
+    return showDefinition(services.storage.config(storage), digest);
+  });
+
+  table.on(storageCreate, async ({ type, storage, ...given }, call) => {
+    const { values, shown } = withKeyFile(given);
+    const { base, vgname } = given;
+    if (type === 'lvm' && base !== undefined && vgname !== undefined)
+      await demandGroupOn(services.storage, base, vgname);
+    await createDefinition(contextOf(call), type, storage, values);
+    return { storage, type, ...shown };
+  });
+
+  table.on(storageUpdate, async ({ storage, delete: remove = '', digest, ...given }, call) => {
+    const { values, shown } = withKeyFile(given);
+    const change = { values, remove: splitList(remove), digest };
+    const { type } = await updateDefinition(contextOf(call), storage, change);
+    return { storage, type, ...shown };
+  });
+
+  table.on(storageDelete, async ({ storage }, call) => {
+    await removeDefinition(contextOf(call), storage);
+    return null;
+  });
+}
+
+/** A new key for backups is shown this once: whoever loses it has lost them. */
+function withKeyFile<Values extends { readonly 'encryption-key'?: string | undefined }>(
+  values: Values,
+): { readonly values: Values; readonly shown: object } {
+  const { 'encryption-key': wanted } = values;
+  if (!wanted) return { values, shown: {} };
+  const key = keyFileFor(wanted);
+  return { values: { ...values, 'encryption-key': key }, shown: { config: { 'encryption-key': key } } };
+}
+
+function stateHandlers(table: HandlerTable, services: Services): void {
+  const { storage: manager } = services;
+
+  table.on(nodeStorageList, async (params, call) => {
+    const { storage, content, enabled, format, target } = params;
+    const wanted = content === undefined ? undefined : splitList(content);
+    const configs = manager
+      .configs()
+      .filter((config) => storage === undefined || config.storage === storage)
+      .filter((config) => target === undefined || isForNode(config, target))
+      .filter((config) => maySee(call, config.storage));
+    // Without permission for a storage the answer is the same whether it exists or not.
+    if (storage !== undefined && configs.length === 0 && maySee(call, storage)) manager.config(storage);
+    const summaries = await Promise.all(configs.map((config) => manager.summary(config.storage)));
+    const fits = (one: StorageSummary) =>
+      (!wanted || wanted.some((type) => (one.content as readonly string[]).includes(type))) &&
+      (!enabled || one.enabled) &&
+      (target === undefined || target === services.settings.node || one.shared);
+    return Promise.all(
+      summaries.filter(fits).map(async (one) => ({
+        storage: one.config.storage,
+        ...showState(one),
+        ...(one.total > 0 ? { used_fraction: one.used / one.total } : {}),
+        ...(format ? await formatsOf(one) : {}),
+      })),
+    );
+  });
+
+  const formatsOf = async ({ config, active }: StorageSummary) => {
+    if (!active) return {};
+    const { imageFormats } = (await manager.driver(config.storage)).capabilities;
+    const first = imageFormats[0];
+    const formats = first ? { formats: { default: first, supported: [...imageFormats] } } : {};
+    return { ...formats, select_existing: 0 as const };
+  };
+
+  table.on(nodeStorageIndex, ({ storage }) => {
+    manager.config(storage);
+    return childrenOf(nodeStorageIndex, 'subdir');
+  });
+
+  table.on(nodeStorageStatus, async ({ storage }) => {
+    const summary = await manager.summary(storage);
+    if (!summary.active) return showState(summary);
+    const { provisioned, metadata, nearlyFull } = summary;
+    return {
+      ...showState(summary),
+      ...(provisioned === undefined ? {} : { provisioned }),
+      ...(metadata === undefined ? {} : { metadata }),
+      ...(nearlyFull ? { 'nearly-full': 1 as const } : {}),
+      features: featuresOf((await manager.driver(storage)).capabilities),
+    };
+  });
+
+  table.on(nodeStorageIdentity, ({ storage }) => {
+    const config = manager.config(storage);
+    return { id: backendId(config, services.settings.node), type: config.type };
+  });
+}
+
+/** Of disks as they are made without a choice. */
+function featuresOf({ imageFormats, snapshot, linkedClone, thin, shared }: StorageCapabilities) {
+  const [format] = imageFormats;
+  const offers = {
+    snapshots: format !== undefined && snapshot.includes(format),
+    clones: format !== undefined && linkedClone.includes(format),
+    thin,
+    shared,
+  };
+  return (['snapshots', 'clones', 'thin', 'shared'] as const).filter((one) => offers[one]);
+}
+
+function showState(summary: StorageSummary): ResultOf<typeof nodeStorageStatus> {
+  return {
+    type: summary.config.type,
+    content: summary.content.join(','),
+    active: summary.active ? 1 : 0,
+    enabled: summary.enabled ? 1 : 0,
+    shared: summary.shared ? 1 : 0,
+    total: summary.total,
+    used: summary.used,
+    avail: summary.available,
+  };
+}
+
+function contentHandlers(table: HandlerTable, services: Services): void {
+  const { storage: manager } = services;
+
+  table.on(volumeList, async ({ storage, content, vmid }, call) => {
+    if (content === 'none') return [];
+    const filter = { content: content as Volume['content'] | undefined, vmid };
+    const volumes = await manager.list(storage, filter);
+    const seesAll = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
+    // Asked once for each owner: a guest's volumes are seen by the same people.
+    const seen = new Map<string, boolean>();
+    const isSeen = (volume: Volume) => {
+      const key = `${volume.content} ${volume.vmid}`;
+      const known = seen.get(key) ?? mayReadVolume(call, { ...volume, storage });
+      seen.set(key, known);
+      return known;
+    };
+    const isOrphan = orphansOf(services, storage);
+    return (seesAll ? volumes : volumes.filter(isSeen)).map((volume) => {
+      const shown = showVolume(volume);
+      if (isOrphan(volume)) shown.orphaned = 1;
+      return shown;
+    });
+  });
+
+  const allocate = (params: ParamsOf<typeof volumeAllocate>, call: Call) => {
+    // The disk is that guest's from now on, or keeps its number from being used.
+    call.demand(`/vms/${params.vmid}`, ['VM.Config.Disk', 'VM.Allocate'], true);
+    return allocateVolume(manager, params);
+  };
+  table.on(volumeAllocate, allocate, {
+    plan: async (params, call) => void (await allocate(params, call)),
+  });
+
+  table.on(volumeInfo, async (params, call): Promise<ResultOf<typeof volumeInfo>> => {
+    const { storage, volid } = volumeIdOf(params);
+    demandSight(call, storage);
+    const volume = await manager.info(volid);
+    demandReadVolume(call, { ...volume, storage });
+    const { size, used, format, notes } = volume;
+    const { localPath } = (await manager.driver(storage)).capabilities;
+    return {
+      path: localPath ? await manager.path(volid) : volid,
+      size,
+      used,
+      format,
+      ...(notes === undefined ? {} : { notes }),
+      ...(volume.protected === undefined ? {} : { protected: volume.protected ? 1 : 0 }),
+    };
+  });
+
+  const demandChange = async (params: ParamsOf<typeof volumeUpdate>, call: Call): Promise<string> => {
+    const { storage, volid } = volumeIdOf(params);
+    demandSight(call, storage);
+    const volume = await manager.info(volid);
+    demandChangeVolume(call, { ...volume, storage });
+    if (params.protected && !volume.protected && volume.vmid !== undefined) {
+      const manages = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
+      await demandProtectable(manager, storage, [volume.vmid], manages);
+    }
+    return volid;
+  };
+  table.on(
+    volumeUpdate,
+    async (params, call) => {
+      const volid = await demandChange(params, call);
+      await manager.setAttributes(volid, { notes: params.notes, protected: params.protected });
+      return null;
+    },
+    {
+      async plan(params, call) {
+        rehearsed(`changes notes or protection of '${await demandChange(params, call)}'`);
+      },
+    },
+  );
+
+  table.on(volumePath, async ({ volume }, call) => {
+    const { storage, volid } = volumeIdOf({ volume });
+    call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+    return manager.path(volid);
+  });
+}
+
+/** Whether a volume exists is told only to those who may look at its storage. */
+export function demandSight(call: Call, storage: string): void {
+  if (!call.can(`/storage/${storage}`, ['Datastore.Allocate'])) {
+    call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+  }
+}
+
+/** Thousands in a list: properties that are there one by one cost a fifth of as many spread objects. */
+function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
+  const { volid, content, format, size, used, ctime, vmid, parent, notes, encrypted, verified } = volume;
+  const shown: ResultOf<typeof volumeList>[number] = { volid, content, format, size, used };
+  if (ctime !== undefined) shown.ctime = ctime;
+  if (vmid !== undefined) shown.vmid = vmid;
+  if (parent !== undefined) shown.parent = parent;
+  if (notes !== undefined) shown.notes = notes;
+  if (volume.protected) shown.protected = 1;
+  if (volume.immutableUntil !== undefined) shown['immutable-until'] = volume.immutableUntil;
+  if (encrypted !== undefined) shown.encrypted = encrypted;
+  if (verified !== undefined) shown.verification = { state: verified };
+  return shown;
+}
+
+function removalHandlers(table: HandlerTable, services: Services): void {
+  const { storage: manager, store, tasks } = services;
+
+  const demandRemovable = async (params: ParamsOf<typeof volumeDelete>, call: Call) => {
+    const { storage, volid } = volumeIdOf(params);
+    demandSight(call, storage);
+    const volume = await manager.info(volid);
+    demandChangeVolume(call, { ...volume, storage });
+    if (volume.content === 'snippets') await demandSnippetChange(services, call, volid);
+    if (volume.protected) {
+      throw new RyokanError(
+        'state',
+        msg('storage.protected')`volume '${volid}' is protected. Remove the protection first.`,
+      );
+    }
+    demandUnused(store, volume);
+  };
+  const remove = async (volid: string, task: TaskContext) => {
+    await manager.remove(volid);
+    task.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
+    if (isDeduplicated(volid)) await freeSpace(manager, parseVolumeId(volid).storage, task);
+  };
+
+  table.onTask(volumeDelete, {
+    check: demandRemovable,
+    run: (params, task) => remove(volumeIdOf(params).volid, task),
+    async answer(upid, { delay }, call) {
+      if (delay === undefined) return upid;
+      const signal = withTimeLimit(call.signal, delay * 1000);
+      const row = await tasks.wait(upid, signal).catch(() => undefined);
+      // Null says that it is done, so a failure is left to the task to tell.
+      return row?.status === 'OK' ? null : upid;
+    },
+  });
+
+  table.onTask(volumeCopy, {
+    async check(params, call) {
+      const copy = copyOf(params);
+      demandCopy(call, copy);
+      if (params.delete) await demandRemovable(params, call);
+      if (isHere(params)) return checkCopy(services, copy);
+      await manager.info(copy.source);
+      const target = parseVolumeId(copy.target).storage;
+      if (readMembers(store)?.nodes[params.target_node ?? ''] === undefined)
+        throw new ParameterError({
+          target_node: msg('cluster.noSuchNode')`no such node '${params.target_node ?? ''}'`,
+        });
+      if (!isForNode(manager.config(target), params.target_node ?? ''))
+        throw new RyokanError(
+          'state',
+          msg(
+            'storage.notOnNode',
+          )`storage '${target}' is not available on node '${params.target_node ?? ''}'`,
+        );
+    },
+    async run(params, task) {
+      const copy = copyOf(params);
+      if (isHere(params)) await copyVolume(services, copy, task);
+      else await copyToNode(services, { ...copy, node: params.target_node ?? '' }, task);
+      if (!params.delete) return;
+      // The copy stays, whatever comes now.
+      task.keep();
+      await remove(copy.source, task);
+    },
+  });
+  const isHere = ({ target_node: node }: ParamsOf<typeof volumeCopy>) =>
+    node === undefined || node === services.settings.node;
+}
+
+const copyOf = (params: ParamsOf<typeof volumeCopy>) => ({
+  source: volumeIdOf(params).volid,
+  target: params.target,
+});
+
+/**
+ * Administrators of both storages reach all that is on them anyway; a snippet may be a program that the node runs as
+ * root.
+ */
+function demandCopy(call: Call, { source, target }: { source: string; target: string }): void {
+  if (call.isRoot) return;
+  for (const volid of [source, target]) {
+    const { storage, name } = parseVolumeId(volid);
+    call.demand(`/storage/${storage}`, ['Datastore.Allocate']);
+    if (name.startsWith('snippets/')) {
+      throw new RyokanError(
+        'forbidden',
+        msg('storage.copySnippet')`only root@pam can copy snippets such as '${volid}'`,
+      );
+    }
+  }
+}
+
+function incomingHandlers(table: HandlerTable, services: Services): void {
+  table.onTask(storageUpload, {
+    async check(params, call) {
+      if (call.uploadSize === undefined) {
+        // Without this a caller could name a file that the gateway is receiving for somebody else.
+        throw new ParameterError({
+          filename: msg('storage.notMultipart')`upload the file as multipart/form-data`,
+        });
+      }
+      await checkUpload(services, params, call.uploadSize);
+      // From here on the received file is the task's to remove, even if its worker never begins.
+      const path = params.tmpfilename;
+      return path === undefined ? [] : [{ name: stagedFileUndo, args: { path } }];
+    },
+    run: (params, task) => receiveUpload(services, params, task),
+  });
+
+  table.onTask(storageDownload, {
+    check: (params) => checkDownload(services, params),
+    run: (params, task) => fetchUrl(services, params, urlReach(services, task.user), task),
+  });
+
+  table.on(queryUrlMetadata, async ({ url, 'verify-certificates': verifyCertificates = true }, call) => {
+    try {
+      const reach = urlReach(services, call.user);
+      return await queryUrl(url, { verifyCertificates, signal: call.signal, silence: 20_000, reach });
+    } catch (error) {
+      if (error instanceof RyokanError && error.code !== 'forbidden')
+        throw new ParameterError({ url: error.message });
+      throw error;
+    }
+  });
+}

@@ -1,0 +1,53 @@
+/** Templates of containers: the catalogue, and images from OCI registries. */
+
+import {
+  ociPull,
+  ociTags,
+  templateBuild,
+  templateCatalogue,
+  templateCatalogueUpdate,
+  templateDownload,
+} from '@ryokan/api/methods/storage/templates.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { buildTemplate, checkBuild } from '../../../storage/templates/build.ts';
+import { fetchIndex, hasCatalogue, offeredTemplates } from '../../../storage/templates/catalogue.ts';
+import { checkTemplate, downloadTemplate } from '../../../storage/templates/download.ts';
+import { checkPull, pullImage, repositoryTags } from '../../../storage/templates/registry.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { urlReach } from '../../policy/url-policy.ts';
+
+export function templateHandlers(table: HandlerTable, services: Services): void {
+  table.on(templateCatalogue, () => offeredTemplates(services));
+  table.onTask(templateCatalogueUpdate, {
+    plan: () => void rehearsed('downloads the list of container templates'),
+    async run(_params, task) {
+      if (hasCatalogue(services)) await fetchIndex(services, task.signal);
+      else
+        task.log(
+          msg(
+            'templates.noCatalogue',
+          )`No catalogue of container templates is configured. The built-in templates are always up to date`,
+        );
+      task.log(
+        msg('templates.available')`${(await offeredTemplates(services)).length} templates are available`,
+      );
+    },
+  });
+  table.onTask(templateDownload, {
+    check: (params) => checkTemplate(services, params),
+    run: (params, task) => downloadTemplate(services, params, urlReach(services, task.user), task),
+  });
+  table.on(ociTags, ({ reference }, call) =>
+    repositoryTags({ paths: services.paths, reach: urlReach(services, call.user) }, reference, call.signal),
+  );
+  table.onTask(ociPull, {
+    check: (params) => checkPull(services, params),
+    run: (params, task) => pullImage(services, params, urlReach(services, task.user), task),
+  });
+  table.onTask(templateBuild, {
+    check: (params) => checkBuild(services, params),
+    run: (params, task) => buildTemplate(services, params, urlReach(services, task.user), task),
+  });
+}

@@ -1,0 +1,28 @@
+/** Whether a caller may give a VMID to a new guest, beside the right to make guests. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { leftoverVolumes } from '../../guests/core/leftover-volumes.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { mayReadVolume } from '../../storage/volume-access.ts';
+import type { Call } from '../handler-table.ts';
+
+/**
+ * The new guest owns the disks that an earlier one has left under its number: only for those who could have them anyway.
+ * Throws 'exists'.
+ */
+export async function demandVmidFree(
+  { storage }: Pick<Services, 'storage'>,
+  call: Pick<Call, 'can' | 'demand'>,
+  vmid: number,
+): Promise<void> {
+  const left = await leftoverVolumes(storage, vmid);
+  if (left.every((volume) => mayReadVolume(call, { storage: volume.storage, content: 'images', vmid })))
+    return;
+  throw new RyokanError(
+    'exists',
+    msg(
+      'approval.vmidHasDisks',
+    )`VMID ${vmid} is not free: an earlier guest has left disks under it, and you have no permission to use them. Choose another VMID, or ask an administrator of the storage to remove the disks.`,
+    { context: { vmid } },
+  );
+}

@@ -1,0 +1,69 @@
+/**
+ * The configuration of a temporary guest that boots from a backup while the original may be running. It is built from allow
+ * lists, so an option that is added later cannot give the guest access to the node or to the original's data.
+ */
+import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { isUnprivileged } from '../../guests/lxc/ids.ts';
+import { lxcKind } from '../../guests/lxc/kind.ts';
+import {
+  formatDrive,
+  isCdrom,
+  isCloudInit,
+  namesVolume,
+  salvageDrive,
+} from '../../guests/qemu/drive-value.ts';
+
+const vmOptions: ReadonlySet<string> = new Set([
+  ...['ostype', 'arch', 'machine', 'bios', 'acpi', 'kvm', 'hardware-version', 'meta', 'smbios1', 'vmgenid'],
+  ...['cpu', 'sockets', 'cores', 'vcpus', 'smp', 'cpulimit', 'cpuunits', 'numa', 'amd-sev', 'intel-tdx'],
+  ...['memory', 'balloon', 'shares', 'allow-ksm', 'hotplug', 'boot', 'bootdisk', 'scsihw', 'reboot'],
+  ...['localtime', 'startdate', 'tdf', 'vga', 'tablet', 'keyboard', 'agent', 'rng0', 'audio0'],
+  ...['citype', 'cicustom', 'ciuser', 'cipassword', 'ciupgrade', 'sshkeys', 'nameserver', 'searchdomain'],
+]);
+const numberedVmOptions = /^(?:numa|ipconfig)\d+$/;
+
+const containerOptions: ReadonlySet<string> = new Set([
+  ...['ostype', 'arch', 'unprivileged', 'features', 'entrypoint', 'env', 'debug'],
+  ...['cores', 'cpulimit', 'cpuunits', 'memory', 'swap', 'console', 'tty', 'cmode'],
+  ...['nameserver', 'searchdomain', 'timezone'],
+]);
+
+/** `restoredKeys` are the drives that get a new volume with the data from the backup. */
+export function isolatedVmConfig(
+  properties: ConfigProperties,
+  restoredKeys: readonly string[],
+): ConfigProperties {
+  const allowed: Record<string, string> = {};
+  for (const [key, text] of Object.entries(properties)) {
+    if (vmOptions.has(key) || numberedVmOptions.test(key) || restoredKeys.includes(key)) allowed[key] = text;
+    // The guest may need the port for its console, but must not reach a device of the node through it.
+    else if (/^serial\d+$/.test(key)) allowed[key] = 'socket';
+    else if ((qemuVolumeKeys as readonly string[]).includes(key)) {
+      const drive = isolatedDrive(key, text);
+      if (drive !== undefined) allowed[key] = drive;
+    }
+  }
+  return allowed;
+}
+
+/** ISO images are read-only, and the restore creates a new cloud-init drive. Other CD-ROM drives are emptied. */
+function isolatedDrive(key: string, text: string): string | undefined {
+  const drive = salvageDrive(key, text);
+  if (!drive) return undefined;
+  if (namesVolume(drive) && isCloudInit(drive)) return text;
+  if (!isCdrom(drive)) return undefined;
+  return /^[^:/]+:iso\//.test(drive.file) ? text : formatDrive(key, { file: 'none', media: 'cdrom' });
+}
+
+/** Storage volumes are allowed because the restore creates a new volume for each of them. */
+export function isolatedContainerConfig(properties: ConfigProperties): ConfigProperties {
+  const allowed = Object.fromEntries(
+    Object.entries(properties).filter(
+      ([key, text]) =>
+        containerOptions.has(key) || (/^(?:rootfs|mp\d+)$/.test(key) && lxcKind.volumeOf(key, text)),
+    ),
+  );
+  // Dropping the raw lxc.idmap lines must not make the container privileged.
+  return isUnprivileged(properties) ? { ...allowed, unprivileged: '1' } : allowed;
+}

@@ -1,0 +1,116 @@
+/** Boot tests at the end of a run: of all its backups, or of one that chance chooses. */
+import { randomInt } from 'node:crypto';
+import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { hasAgent } from '../../guests/qemu/lifecycle/power.ts';
+import { verifyBackup } from '../../storage/datastore/verify.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { noteState } from '../guest-state.ts';
+import { type GuestResult, reportRun } from '../report.ts';
+import { withBackup, withStoredBackup } from '../restore/source.ts';
+import type { BackupGuest } from '../run.ts';
+import { bootTest } from './boot-test.ts';
+
+/** Seconds that a guest may take to boot. */
+const timeout = 600;
+
+/** The results with those of the tests. A guest that does not boot is a warning: its backup is there. */
+export async function testBackups(
+  services: Services,
+  which: 'random' | 'all',
+  results: readonly GuestResult[],
+  task: TaskContext,
+): Promise<GuestResult[]> {
+  // Nothing else could tell that a VM is up.
+  const canTell = ({ vmid, volid }: GuestResult) =>
+    volid !== undefined && (!isVmBackup(volid) || hasAgent(services, vmid));
+  const testable = results.filter(canTell);
+  if (testable.length === 0) {
+    task.log(
+      msg(
+        'backup.noBootTest',
+      )`INFO: no boot test: none of the guests has a guest agent that could report that it is up`,
+    );
+    return [...results];
+  }
+  const chosen = new Set(which === 'all' ? testable : [testable[randomInt(testable.length)]]);
+  const tested: GuestResult[] = [];
+  for (const one of results) tested.push(chosen.has(one) ? await testOf(services, one, task) : one);
+  return tested;
+}
+
+/** A run that only tests: the newest backup of each guest on the storage, all of them or one that chance chooses. */
+export async function testNewest(
+  services: Services,
+  options: Parameters<typeof reportRun>[1],
+  storage: string,
+  guests: readonly BackupGuest[],
+  task: TaskContext,
+): Promise<void> {
+  const volumes = await services.storage.list(storage, { content: 'backup' });
+  const newest = guests.map(({ vmid }): GuestResult => {
+    const own = volumes.filter((one) => one.vmid === vmid).sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0));
+    const last = own.at(-1);
+    // What is selected and was never backed up has failed its test, too.
+    return last
+      ? { vmid, duration: 0, volid: last.volid, size: last.size }
+      : { vmid, duration: 0, test: 'no backup' };
+  });
+  const which = options['boot-test'] === 'random' ? 'random' : 'all';
+  const chosen =
+    which === 'all' || newest.length === 0 ? newest : [newest[randomInt(newest.length)] as GuestResult];
+  const whole: GuestResult[] = [];
+  for (const one of chosen) whole.push(await compared(services, one, task));
+  const isBad = ({ test = 'ok' }: GuestResult) => test !== 'ok';
+  const sound = whole.filter((one) => !isBad(one));
+  const results = [...whole.filter(isBad), ...(await testBackups(services, 'all', sound, task))];
+  await reportRun(services, options, results);
+  const failed = results.filter(isBad).map(({ vmid }) => `guest ${vmid}`);
+  if (failed.length === 0) return task.log(msg('backup.tested')`INFO: ${results.length} backups tested`);
+  throw new RyokanError(
+    'failed',
+    msg('backup.testsFailed')`the backups of ${failed.join(', ')} did not pass their test; the log says why`,
+  );
+}
+
+/** Reads all of a deduplicated backup; archives have no checksums. */
+async function compared(services: Services, result: GuestResult, task: TaskContext): Promise<GuestResult> {
+  const { volid = '', vmid } = result;
+  if (!isDeduplicated(volid)) return result;
+  const { upid, signal } = task;
+  const onProgress = (part: number) => task.progress(part, volid);
+  const problem = await withStoredBackup(services.storage, volid, (backup) =>
+    verifyBackup(backup, { upid, signal, onProgress }),
+  ).then(
+    (damaged) =>
+      damaged.length === 0 ? undefined : msg('backup.damagedParts')`damaged: ${damaged.join(', ')}`,
+    (error: unknown) => {
+      signal.throwIfAborted();
+      return textOf(error);
+    },
+  );
+  if (problem === undefined) return result;
+  task.warn(msg('backup.notRestorable')`the backup '${volid}' cannot be restored: ${problem}`);
+  const time = Math.floor(Date.now() / 1000);
+  await noteState(services.store, vmid, { test: { time, volume: volid, ...withTexts({ problem }) } });
+  return { ...result, test: String(problem) };
+}
+
+async function testOf(services: Services, result: GuestResult, task: TaskContext): Promise<GuestResult> {
+  const { vmid, volid: volume = '' } = result;
+  const sign = { marker: undefined, screenMarker: undefined, script: undefined };
+  const options = { storage: undefined, ...sign, timeout };
+  try {
+    await withBackup(services.storage, volume, (source) =>
+      bootTest(services, { ...options, volume, source, vmid }, task),
+    );
+    return { ...result, test: 'ok' };
+  } catch (error) {
+    task.signal.throwIfAborted();
+    await task.takeBack();
+    task.warn(msg('backup.bootTestFailed')`boot test of guest ${vmid} failed: ${textOf(error)}`);
+    return { ...result, test: messageOf(error) };
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * The configuration and all keys of this node beside its backups, so that one target is enough to rebuild it. Encrypted for the
+ * recovery key, which the node does not have.
+ */
+import { access, copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { syncFolder } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
+import { openSqlite } from '../../host/sqlite.ts';
+import { backupFolder } from '../../storage/backup-folder.ts';
+import type { Datastore } from '../../storage/datastore/datastore.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { sealFile } from './sealed-file.ts';
+
+/** JSON: `{ "publicKey": "<hexadecimal>", "created": <seconds since the epoch> }` */
+export const recoveryKeyPath = 'recovery-key.json';
+
+export interface KnownKey {
+  readonly publicKey: string;
+  readonly created: number;
+}
+
+export function knownKey(store: ConfigStore): KnownKey | undefined {
+  const text = store.get(recoveryKeyPath)?.text;
+  return text === undefined ? undefined : (JSON.parse(text) as KnownKey);
+}
+
+export const copyName = (node: string): string => `ryokan-node-${node}.sealed`;
+
+/** What a node is made of besides `config.db`, below its data folder. */
+const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm'];
+/** Of the machine: to look things up, not to be put back. */
+const machineFiles = ['/etc/network/interfaces', '/etc/hosts', '/etc/fstab'];
+
+/** Puts the copy into the folder of the storage's backups. What goes wrong is a warning: the guests are backed up. */
+export async function keepNodeCopy(services: Services, storage: string, task: TaskContext): Promise<void> {
+  const key = knownKey(services.store);
+  if (!key) {
+    task.log(
+      msg(
+        'backup.noRecoveryKey',
+      )`INFO: the node's own configuration is not backed up: there is no recovery key. Create one as root on the node: vzdump recovery-key`,
+    );
+    return;
+  }
+  try {
+    const driver = await services.storage.driver(storage);
+    const folder = backupFolder(driver);
+    const name = copyName(services.settings.node);
+    if (folder !== undefined) await writeCopy(services, join(folder, name), key.publicKey, task);
+    else if (driver.datastore?.keepFile)
+      await sendCopy(services, driver.datastore, name, key.publicKey, task);
+    else return;
+    task.log(
+      msg('backup.nodeCopied')`INFO: stored the encrypted configuration of node '${services.settings.node}'`,
+    );
+  } catch (error) {
+    task.signal.throwIfAborted();
+    task.warn(
+      msg('backup.nodeNotCopied')`the node's own configuration could not be backed up: ${textOf(error)}`,
+    );
+  }
+}
+
+/** To a server or bucket, by way of this node. */
+async function sendCopy(
+  services: Services,
+  datastore: Datastore,
+  name: string,
+  publicKey: string,
+  task: TaskContext,
+): Promise<void> {
+  const path = stagingPath(services.paths.root);
+  task.undo(stagedFileUndo, { path });
+  try {
+    await writeCopy(services, path, publicKey, task);
+    await datastore.keepFile?.(name, await readFile(path));
+  } finally {
+    await rm(path, { force: true });
+  }
+}
+
+async function writeCopy(
+  { paths }: Services,
+  target: string,
+  publicKey: string,
+  task: TaskContext,
+): Promise<void> {
+  const scratch = stagingPath(paths.root);
+  task.undo(stagedFileUndo, { path: scratch });
+  const staged = stagingPath(dirname(target));
+  task.undo(stagedFileUndo, { path: staged });
+  await mkdir(join(scratch, 'node/machine'), { recursive: true, mode: 0o700 });
+  try {
+    const database = openSqlite(paths.configDb);
+    try {
+      await database.backup(join(scratch, 'node/config.db'));
+    } finally {
+      database.close();
+    }
+    for (const file of machineFiles)
+      await copyFile(file, join(scratch, 'node/machine', file.replaceAll('/', '_'))).catch(() => {});
+    const present: string[] = [];
+    for (const part of parts) if (await isThere(join(paths.root, part))) present.push(part);
+    const archive = join(scratch, 'node.tar.gz');
+    const own = [`--directory=${join(scratch, 'node')}`, 'config.db', 'machine'];
+    await run('tar', [
+      '--create',
+      '--gzip',
+      `--file=${archive}`,
+      ...own,
+      `--directory=${paths.root}`,
+      ...present,
+    ]);
+    await sealFile(archive, staged, publicKey);
+    await rename(staged, target);
+    await syncFolder(dirname(target));
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+    await rm(staged, { force: true });
+  }
+}
+
+const isThere = (path: string): Promise<boolean> =>
+  access(path).then(
+    () => true,
+    () => false,
+  );

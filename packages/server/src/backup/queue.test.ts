@@ -1,0 +1,114 @@
+/** Backups and migrations of the same guest, with the locks that both really take. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { guestLock } from '../guests/core/guest-lock.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import {
+  changeFile,
+  type GuestType,
+  guestOwner,
+  placeGuest,
+  readGuest,
+  unlocked,
+} from '../guests/core/guest-store.ts';
+import { handOver } from '../guests/core/ownership.ts';
+import { lockForMigration } from '../migration/handover.ts';
+import { NodeDb } from '../tasks/node-db.ts';
+import { NodeLocks } from '../tasks/node-locks.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { whileLocked } from './guest-lock.ts';
+import { inTurns, isGone } from './queue.ts';
+
+let folder: string;
+let db: NodeDb;
+let services: GuestServices;
+const lines: string[] = [];
+const task = {
+  ...{ user: 'test', signal: new AbortController().signal, undo: () => {} },
+  log: (line: unknown) => void lines.push(String(line)),
+} as unknown as TaskContext;
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'ryokan-turns-'));
+  db = new NodeDb(join(folder, 'node.db'));
+  const store = new MemoryStore();
+  const settings = { node: 'pve1' };
+  services = { store, settings, locks: new NodeLocks(db, () => 'test') } as unknown as GuestServices;
+  await placeGuest(store, 'qemu', 'pve1', 100, 'memory: 64\n', 'test');
+  await placeGuest(store, 'lxc', 'pve1', 101, 'memory: 64\n', 'test');
+  lines.length = 0;
+});
+afterEach(() => {
+  db.close();
+  rmSync(folder, { recursive: true });
+});
+
+const arrive = (type: GuestType, vmid: number) =>
+  handOver(services.store, { type, vmid, from: 'pve1', to: 'pve2' }, 'test', unlocked);
+
+describe.each([
+  ['qemu', 100, 'VM'],
+  ['lxc', 101, 'CT'],
+] as const)('%s', (type, vmid, label) => {
+  test('is not migrated while it is backed up, and is free afterwards', async () => {
+    await whileLocked(services, { type, vmid }, 0, task, async () => {
+      const migration = async () => lockForMigration(services, type, vmid, 'test');
+      await expect(migration()).rejects.toThrow(`${label} is locked (backup)`);
+    });
+    expect(readGuest(services.store, type, 'pve1', vmid).file.properties.lock).toBeUndefined();
+  });
+
+  test('is not backed up while it is migrated', async () => {
+    await lockForMigration(services, type, vmid, 'test');
+    const backup = whileLocked(services, { type, vmid }, 0, task, () =>
+      Promise.reject(new Error('not reached')),
+    );
+    await expect(backup).rejects.toThrow(`${label} is locked (migrate)`);
+    expect(isGone(services, vmid)).toBe(true);
+  });
+});
+
+test('a backup waits as long as it may for another task of its guest', async () => {
+  const guest = { type: 'qemu', vmid: 100 } as const;
+  let end = () => {};
+  const other = guestLock(services, 'qemu', 100, task, () => new Promise<void>((resolve) => (end = resolve)));
+  await vi.waitFor(() => expect(services.locks.holder('qemu-100')).toBe('test'));
+  await expect(whileLocked(services, guest, 0, task, async () => {})).rejects.toThrow(
+    "can't lock 'qemu-100'",
+  );
+  const backup = whileLocked(services, guest, 60_000, task, async () => 'made');
+  end();
+  await other;
+  expect(await backup).toBe('made');
+  expect(lines.at(-1)).toBe('waiting for another task of the guest to end (test)');
+});
+
+test('a guest that is being migrated comes last, and its backup waits for the end', async () => {
+  await lockForMigration(services, 'qemu', 100, 'test');
+  const guests = [
+    { type: 'qemu', vmid: 100 },
+    { type: 'lxc', vmid: 101 },
+  ] as const;
+  const turns = inTurns(services, [...guests], 60_000, task);
+  expect((await turns.next()).value).toBe(guests[1]);
+  const last = turns.next();
+  await arrive('qemu', 100);
+  expect((await last).value).toBe(guests[0]);
+  expect(guestOwner(services.store, 100)?.node).toBe('pve2');
+  expect(lines).toEqual([expect.stringContaining('guest 100 is being migrated')]);
+  expect((await turns.next()).done).toBe(true);
+});
+
+test('a migration that is cancelled leaves the guest to this node, and an endless one is not waited for', async () => {
+  const turnOf = (patience: number) =>
+    inTurns(services, [{ type: 'qemu', vmid: 100 }], patience, task).next();
+  await lockForMigration(services, 'qemu', 100, 'test');
+  expect((await turnOf(0)).value?.vmid).toBe(100);
+  const turn = turnOf(60_000);
+  await changeFile(services, 100, 'test', unlocked);
+  expect((await turn).value?.vmid).toBe(100);
+  expect(isGone(services, 100)).toBe(false);
+});

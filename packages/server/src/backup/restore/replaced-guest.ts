@@ -1,0 +1,135 @@
+/** What becomes of the disks of a guest that a backup is restored over. */
+import { messageOf, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
+import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import { guestLock } from '../../guests/core/guest-lock.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { changeFile, guestOwner, readGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { lxcKind } from '../../guests/lxc/kind.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { guarded } from '../../host/unexpected-errors.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { type BackupState, backupState, noteState } from '../guest-state.ts';
+import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
+
+/**
+ * Returns the configuration to store and the volumes to remove afterwards. Volumes that the backup does not replace become
+ * unused disks. With `days`, so do the replaced ones, until that time has passed.
+ */
+export async function keepOldVolumes(
+  { store }: Pick<GuestServices, 'store'>,
+  kind: GuestKind,
+  vmid: number,
+  replacement: Replacement,
+  days: number | undefined,
+  task: Pick<TaskContext, 'log'>,
+): Promise<{ readonly kept: GuestConfigFile; readonly old: readonly string[] }> {
+  const { replaced, savedStates, preserved } = classifyOldVolumes(kind, vmid, replacement);
+  const expiring = days ? replaced : [];
+  const kept = [...preserved, ...expiring].reduce(
+    (file, volid) => addUnused(kind, file, volid),
+    replacement.restored,
+  );
+  for (const volid of preserved)
+    task.log(
+      msg('backup.volumePreserved')`the backup does not replace '${volid}'; it is kept as an unused disk`,
+    );
+  const { replaced: earlier = [] } = backupState(store, vmid);
+  if (earlier.length > 0 || expiring.length > 0) {
+    // A disk that was attached again since an earlier restore must not expire when it becomes unused now.
+    const unused = kind.unusedKeys.map((key) => replacement.before.properties[key]);
+    const stillUnused = earlier.filter(({ volume }) => unused.includes(volume));
+    const until = Math.floor(Date.now() / 1000) + (days ?? 0) * 86_400;
+    await noteState(store, vmid, {
+      replaced: [...stillUnused, ...expiring.map((volume) => ({ volume, until }))],
+    });
+  }
+  return { kept, old: days ? savedStates : [...replaced, ...savedStates] };
+}
+
+const lookEvery = 3600_000;
+
+/** Looks for such disks as long as the node runs. Returns the function that ends it. */
+export function expireReplaced(services: Services): () => void {
+  const log = {
+    log: (line: AnyText) => services.log.info(String(line)),
+    warn: (line: AnyText) => services.log.warn(String(line)),
+  };
+  const timer = setInterval(
+    guarded(
+      'replaced disks',
+      () => void removeExpired(services, log).catch((error) => log.warn(messageOf(error))),
+    ),
+    lookEvery,
+  );
+  return () => clearInterval(timer);
+}
+
+type Replaced = NonNullable<BackupState['replaced']>;
+
+/** Which of them still wait, and whose time is over. One that somebody has attached since is in use again, and stays for good. */
+export function sortReplaced(
+  replaced: Replaced,
+  unused: readonly (string | undefined)[],
+  now: number,
+): { readonly waiting: Replaced; readonly due: Replaced } {
+  const present = replaced.filter(({ volume }) => unused.includes(volume));
+  return {
+    waiting: present.filter(({ until }) => until > now),
+    due: present.filter(({ until }) => until <= now),
+  };
+}
+
+/** Removes the disks of replaced guests whose time is over. */
+async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'log' | 'warn'>): Promise<void> {
+  const { store, settings } = services;
+  for (const vmid of usedVmids(store)) {
+    const { replaced = [] } = backupState(store, vmid);
+    const owner = replaced.length > 0 ? guestOwner(store, vmid) : undefined;
+    if (owner?.node !== settings.node) continue;
+    const kind = owner.type === 'qemu' ? qemuKind : lxcKind;
+    const unusedIn = ({ properties }: Pick<GuestConfigFile, 'properties'>) =>
+      kind.unusedKeys.map((key) => properties[key]);
+    const sort = () => {
+      const { file } = readGuest(store, owner.type, settings.node, vmid);
+      return sortReplaced(replaced, unusedIn(file), Date.now() / 1000);
+    };
+    const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'backup' };
+    const work = async () => {
+      const { waiting, due } = sort();
+      for (const { volume } of due) {
+        await changeFile(services, vmid, 'backup', (file) => dropVolume(kind, file, volume));
+        await services.storage.remove(volume);
+        log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
+      }
+      await noteState(store, vmid, { replaced: waiting });
+    };
+    try {
+      if (sort().waiting.length < replaced.length) await guestLock(services, owner.type, vmid, context, work);
+    } catch (error) {
+      log.warn(`replaced disks of guest ${vmid} could not be removed: ${messageOf(error)}`);
+    }
+  }
+}
+
+export async function removeOldVolumes(
+  services: GuestServices,
+  volids: readonly string[],
+  task: TaskContext,
+): Promise<void> {
+  for (const volid of volids) {
+    try {
+      await services.storage.remove(volid);
+      task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);
+    } catch (error) {
+      task.warn(
+        msg(
+          'backup.replacedNotRemoved',
+        )`the replaced volume '${volid}' could not be removed: ${textOf(error)}`,
+      );
+    }
+  }
+}

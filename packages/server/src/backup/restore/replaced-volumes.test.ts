@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import {
+  type ConfigProperties,
+  type GuestConfigFile,
+  newConfigFile,
+} from '../../guests/core/config/config-file.ts';
+import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import { lxcKind } from '../../guests/lxc/kind.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { classifyOldVolumes } from './replaced-volumes.ts';
+
+const disk = (index: number) => `local:100/vm-100-disk-${index}.raw`;
+
+/** The restored guest has a new volume under every key of the old one, so keys alone decide nothing. */
+function classify(kind: GuestKind, before: GuestConfigFile, backedUp: ConfigProperties) {
+  const keys = Object.keys(before.properties);
+  const restored = newConfigFile(Object.fromEntries(keys.map((key, index) => [key, disk(50 + index)])));
+  return classifyOldVolumes(kind, 100, { before, restored, backedUp });
+}
+
+test('a restore replaces only the attached VM disks that the backup contains', () => {
+  const state = 'local:100/vm-100-state-old.raw';
+  const before = {
+    ...newConfigFile({
+      ...{ scsi0: disk(0), scsi1: `${disk(1)},backup=0`, scsi2: disk(2), unused0: disk(3) },
+      scsi3: 'local:101/vm-101-disk-0.raw',
+    }),
+    pending: { properties: { scsi0: disk(4) }, delete: {} },
+    snapshots: { old: { scsi0: disk(5), scsi1: disk(1), vmstate: state } },
+  };
+  expect(classify(qemuKind, before, { scsi0: disk(0), scsi1: disk(1), scsi3: disk(9) })).toEqual({
+    replaced: [disk(0)],
+    savedStates: [state],
+    preserved: [1, 2, 3, 4, 5].map(disk),
+  });
+});
+
+test('a restore preserves a disk that took over the key of a backed-up disk', () => {
+  const before = newConfigFile({ scsi0: disk(1), unused0: disk(0) });
+  expect(classify(qemuKind, before, { scsi0: disk(0) }).replaced).toEqual([]);
+});
+
+test('a restore preserves mount points that are excluded, new or mounted at another path', () => {
+  const backedUp = {
+    rootfs: disk(0),
+    mp0: `${disk(1)},mp=/a,backup=1`,
+    mp1: `${disk(8)},mp=/b,backup=1`,
+  };
+  const before = newConfigFile({
+    ...{ ...backedUp, mp1: `${disk(2)},mp=/other,backup=1` },
+    ...{ mp2: `${disk(3)},mp=/excluded`, mp3: `${disk(4)},mp=/new,backup=1`, mp4: '/srv,mp=/bind' },
+  });
+  expect(classify(lxcKind, before, backedUp)).toEqual({
+    replaced: [0, 1].map(disk),
+    savedStates: [],
+    preserved: [2, 3, 4].map(disk),
+  });
+});

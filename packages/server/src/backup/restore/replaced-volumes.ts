@@ -1,0 +1,70 @@
+/** Decides which volumes of an existing guest a forced restore replaces, for VMs and containers alike. */
+import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { allProperties } from '../../guests/core/config/config-change.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import { salvageVolume } from '../../guests/lxc/volumes/volume-value.ts';
+import { salvageDrive } from '../../guests/qemu/drive-value.ts';
+
+export interface Replacement {
+  /** The configuration of the guest that is being replaced. */
+  readonly before: GuestConfigFile;
+  readonly restored: GuestConfigFile;
+  /** The entries of the backup's configuration whose data the backup contains. */
+  readonly backedUp: ConfigProperties;
+}
+
+export interface OldVolumes {
+  /** Attached disks for which the backup provides the data. */
+  readonly replaced: readonly string[];
+  /** Saved memory, which is useless without the snapshots that the restore removes. */
+  readonly savedStates: readonly string[];
+  /** All other volumes. They may hold the only copy of their data. */
+  readonly preserved: readonly string[];
+}
+
+export function isOwnedBy(volid: string, vmid: number): boolean {
+  const volume = tryParseVolumeName(parseVolumeId(volid).name);
+  return volume?.kind === 'image' && volume.vmid === vmid;
+}
+
+/** Classifies the guest's own volumes that the restored configuration no longer references. */
+export function classifyOldVolumes(kind: GuestKind, vmid: number, replacement: Replacement): OldVolumes {
+  const { before, restored } = replacement;
+  const isOld = (volid: string) => isOwnedBy(volid, vmid) && !kind.namesAnywhere(restored, volid);
+  const sections = allProperties(before);
+  const volumes = new Set(sections.flatMap((section) => volumesIn(kind, section).map(({ volid }) => volid)));
+  const current = volumesIn(kind, before.properties);
+  const isReplaced = (volid: string) => {
+    const uses = current.filter((use) => use.volid === volid);
+    return uses.length > 0 && uses.every(({ key }) => backupReplaces(kind, key, replacement));
+  };
+  const old = [...volumes].filter(isOld);
+  return {
+    replaced: old.filter(isReplaced),
+    savedStates: [...new Set(sections.flatMap(({ vmstate }) => vmstate ?? []))].filter(isOld),
+    preserved: old.filter((volid) => !isReplaced(volid)),
+  };
+}
+
+/** A matching key is not enough: the key may have been given to another disk since the backup. */
+function backupReplaces(kind: GuestKind, key: string, { before, backedUp }: Replacement): boolean {
+  const [current, saved] = [before.properties[key], backedUp[key]];
+  if (current === undefined || saved === undefined) return false;
+  const original = kind.volumeOf(key, saved);
+  const originalHasMoved = volumesIn(kind, before.properties).some(
+    (use) => use.volid === original && use.key !== key,
+  );
+  if (originalHasMoved) return false;
+  if (kind.type === 'qemu') return salvageDrive(key, current)?.backup !== false;
+  if (key === 'rootfs') return true;
+  const mount = salvageVolume(key, current);
+  return mount?.backup === true && mount.mp === salvageVolume(key, saved)?.mp;
+}
+
+export function volumesIn(kind: GuestKind, properties: ConfigProperties): { key: string; volid: string }[] {
+  return Object.entries(properties).flatMap(([key, text]) => {
+    const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
+    return volid === undefined ? [] : [{ key, volid }];
+  });
+}

@@ -1,0 +1,75 @@
+/** Parts of a backup that go back into a guest that is there: a single disk, or the configuration without the disks. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
+import { addUnused } from '../../guests/core/copy/volume-switch.ts';
+import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { changeFile } from '../../guests/core/guest-store.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { configFromBackup } from '../vm/disk-map.ts';
+import { fillDisks, type RestoreDisksOptions } from '../vm/restore-vm.ts';
+import { withVmSource } from '../vm/vm-source.ts';
+import { noConfig, readContainerConfig, readVmConfig } from './read-config.ts';
+import { type BackupSource, isOfVm } from './source.ts';
+
+/** `disk`: its key in the backup, `scsi0`. The caller holds the guest. Gives the volume id. */
+export async function restoreDisk(
+  services: GuestServices,
+  vmid: number,
+  disk: string,
+  options: RestoreDisksOptions & { readonly source: BackupSource },
+  task: TaskContext,
+): Promise<string> {
+  return withVmSource(options.source, task.signal, async (source) => {
+    const { disks } = configFromBackup(source.config);
+    const wanted = disks.filter(({ key }) => key === disk);
+    if (wanted.length === 0) {
+      const present = disks.map(({ key }) => key).join(', ');
+      throw new RyokanError(
+        'parameter',
+        msg('backup.noSuchDisk')`the backup has no disk '${disk}'. It has: ${present}`,
+      );
+    }
+    const [restored] = await fillDisks(services, vmid, source, wanted, options, task);
+    const volid = restored?.volid ?? '';
+    await changeFile(services, vmid, task.user, (file) => addUnused(qemuKind, file, volid));
+    task.keep();
+    task.log(
+      msg('backup.diskRestored')`'${disk}' of the backup is an unused disk of VM ${vmid} now: '${volid}'`,
+    );
+    return volid;
+  });
+}
+
+/** The caller holds the guest, which is stopped. */
+export async function restoreConfig(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  source: BackupSource,
+  task: TaskContext,
+): Promise<void> {
+  const backup = await configIn(source, task);
+  const isDisk = (key: string) => kind.isVolumeKey(key) || kind.unusedKeys.includes(key);
+  const only = (properties: ConfigProperties, disks: boolean) =>
+    Object.fromEntries(Object.entries(properties).filter(([key]) => isDisk(key) === disks));
+  await changeFile(services, vmid, task.user, (file) => ({
+    ...file,
+    properties: { ...only(backup, false), ...only(file.properties, true) },
+    pending: { ...file.pending, properties: only(file.pending.properties, true), delete: {} },
+  }));
+  task.log(
+    msg(
+      'backup.configRestored',
+    )`${kind.label} ${vmid} has the configuration of its backup; its disks are as they were`,
+  );
+}
+
+async function configIn(source: BackupSource, task: TaskContext): Promise<ConfigProperties> {
+  if (isOfVm(source)) return configFromBackup(await readVmConfig(source, task.signal)).properties;
+  const text = await readContainerConfig(source, 'pct.conf', task.signal);
+  if (text === undefined) throw noConfig();
+  return salvageConfigFile(text).file.properties;
+}

@@ -1,0 +1,62 @@
+/** A backup that is read: the path of an archive, or a deduplicated backup, wherever its datastore is. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { isDeduplicated, isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { StoredBackup } from '../../storage/datastore/datastore.ts';
+import { FixedIndex } from '../../storage/datastore/index-file.ts';
+import { StoredDisk } from '../../storage/datastore/stored-disk.ts';
+import type { StorageManager } from '../../storage/manager.ts';
+
+export type BackupSource = string | StoredBackup;
+
+export const isOfVm = (source: BackupSource): boolean =>
+  isVmBackup(typeof source === 'string' ? source : source.name);
+
+/** Opens a backup for `work`. `archive`: its volume id, or the path of an archive. */
+export async function withBackup<T>(
+  storages: Pick<StorageManager, 'driver' | 'path'>,
+  archive: string,
+  work: (source: BackupSource) => Promise<T>,
+): Promise<T> {
+  if (archive.startsWith('/')) return work(archive);
+  if (!isDeduplicated(archive)) return work(await storages.path(archive));
+  return withStoredBackup(storages, archive, work);
+}
+
+/** The same for what only deduplicated backups can do. */
+export async function withStoredBackup<T>(
+  storages: Pick<StorageManager, 'driver'>,
+  volid: string,
+  work: (backup: StoredBackup) => Promise<T>,
+): Promise<T> {
+  const { storage, name } = parseVolumeId(volid);
+  const { datastore } = await storages.driver(storage);
+  if (!datastore)
+    throw new RyokanError(
+      'unsupported',
+      msg('backup.noFiles')`Storage '${storage}' cannot hold backup files`,
+    );
+  const backup = await datastore.open(name.slice('backup/'.length));
+  try {
+    return await work(backup);
+  } finally {
+    backup.close();
+  }
+}
+
+const ending = '.img.fidx';
+
+/** Bytes of each disk in a backup, by the name of its device: `drive-scsi0`. */
+export const disksIn = ({ files }: StoredBackup): ReadonlyMap<string, number> =>
+  new Map(
+    files
+      .filter(({ filename }) => filename.endsWith(ending))
+      .map(({ filename, size }) => [filename.slice(0, -ending.length), size]),
+  );
+
+export const indexIn = async (backup: StoredBackup, device: string): Promise<FixedIndex> =>
+  FixedIndex.decode(await backup.index(device + ending));
+
+/** A disk to be read at any place. */
+export const diskIn = async (backup: StoredBackup, device: string): Promise<StoredDisk> =>
+  new StoredDisk(backup, await indexIn(backup, device));

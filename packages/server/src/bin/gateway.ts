@@ -1,0 +1,129 @@
+/**
+ * The gateway process: everything that parses bytes from the network, without root rights. The daemon starts it as
+ * user `ryokan` and hands over certificate and key on standard input, so that it can read no key from disk.
+ */
+import type { EventEmitter } from 'node:events';
+import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createTlsServer, type ServerOptions } from 'node:https';
+import { createServer } from 'node:net';
+import { createInterface } from 'node:readline';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { consoleUpgrades } from '../gateway/console.ts';
+import { DaemonLink } from '../gateway/daemon-link.ts';
+import { handleRequest, maxHeaderSize, noteConnection, refuseMalformed } from '../gateway/http.ts';
+import { NodeRelay } from '../gateway/node-relay.ts';
+import type { GatewayChange, GatewaySettings, GatewayWord } from '../gateway/settings.ts';
+import { spiceProxy } from '../gateway/spice-proxy.ts';
+import { StaticFiles } from '../gateway/static-files.ts';
+import { tlsRules } from '../gateway/tls-rules.ts';
+import { nodeServerName } from '../host/net/peer-https-agent.ts';
+import { keepServing, reportUnexpected } from '../host/unexpected-errors.ts';
+
+/** How long a client may take for its request's header lines, and for the TLS handshake (ms). */
+const headerTimeout = 10_000;
+
+/** One line to the daemon, which has the log. */
+const say = (message: GatewayWord): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
+
+async function main(): Promise<void> {
+  // The daemon has gone: the end of its link ends this process too.
+  process.stdout.on('error', () => {});
+  keepServing();
+  reportUnexpected((error, where) =>
+    say({
+      unexpected: {
+        where,
+        message: messageOf(error),
+        stack: error instanceof Error ? error.stack : undefined,
+      },
+    }),
+  );
+  const lines = createInterface(process.stdin)[Symbol.asyncIterator]();
+  const settings = JSON.parse((await lines.next()).value ?? '') as GatewaySettings;
+  let now: GatewayChange = settings;
+  const link = await DaemonLink.open(settings.socket, () => process.exit(0));
+  const files = new StaticFiles(settings.webRoot);
+  const relay = new NodeRelay(settings);
+  const context = { link, files, relay, spool: settings.spool, node: settings.node };
+  const limits = {
+    maxHeaderSize,
+    headersTimeout: headerTimeout,
+    // Uploads may last for hours; bodies of other calls have a limit of their own.
+    requestTimeout: 0,
+    connectionsCheckingInterval: 5_000,
+    keepAliveTimeout: 65_000,
+  };
+  const tlsOptions: ServerOptions = {
+    ...limits,
+    cert: settings.cert,
+    key: settings.key,
+    ...tlsRules,
+    ALPNProtocols: ['http/1.1'],
+    handshakeTimeout: headerTimeout,
+  };
+  const serve = (request: IncomingMessage, response: ServerResponse) => {
+    const { hsts } = now;
+    if (hsts !== undefined) response.setHeader('Strict-Transport-Security', `max-age=${hsts}`);
+    handleRequest(context, request, response);
+  };
+  const tls = createTlsServer(tlsOptions, serve);
+  // The daemon identifies the owner of the certificate by its fingerprint.
+  const nodes = createTlsServer({ ...tlsOptions, requestCert: true, rejectUnauthorized: false }, serve);
+  for (const server of [tls, nodes]) {
+    server.maxHeadersCount = 64;
+    server.on('upgrade', consoleUpgrades({ link, relaySocket: settings.relaySocket, nodes: relay }));
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    server.on('clientError', refuseMalformed);
+  }
+  const plain = createHttpServer(limits, (request, response) => {
+    const host = request.headers.host ?? `${settings.node}:${settings.port}`;
+    const status = request.method === 'GET' || request.method === 'HEAD' ? 301 : 308;
+    response.writeHead(status, { Location: `https://${host}${request.url}`, Connection: 'close' }).end();
+  });
+  plain.on('connect', spiceProxy({ link, ...settings }));
+  plain.on('clientError', refuseMalformed);
+  listen(settings, { tls, nodes, plain });
+  for await (const line of { [Symbol.asyncIterator]: () => lines }) now = JSON.parse(line) as GatewayChange;
+}
+
+interface Servers {
+  readonly tls: EventEmitter;
+  readonly nodes: EventEmitter;
+  readonly plain: EventEmitter;
+}
+
+/**
+ * One port for all: a TLS handshake begins with byte 22 and, when another node calls, names nodeServerName. Anything
+ * else is plain HTTP: to be redirected, or a CONNECT of a SPICE viewer, which speaks TLS behind that.
+ */
+function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void {
+  const front = createServer({ noDelay: true }, (socket) => {
+    socket.on('error', () => socket.destroy());
+    noteConnection(socket);
+    // A connection that sends nothing is closed.
+    const timer = setTimeout(() => socket.destroy(), headerTimeout);
+    socket.once('close', () => clearTimeout(timer));
+    socket.once('readable', () => {
+      clearTimeout(timer);
+      const first: Buffer | null = socket.read();
+      if (!first) return;
+      socket.unshift(first);
+      const server = first[0] !== 22 ? plain : first.includes(nodeServerName) ? nodes : tls;
+      server.emit('connection', socket);
+    });
+  });
+  front.on('error', (error: NodeJS.ErrnoException) => {
+    say({ error: error.code ?? error.message });
+    process.exit(1);
+  });
+  front.listen({ port: settings.port, host: settings.listen }, () => {
+    // Node.js starts to watch headersTimeout when a server begins to listen, which these never do by themselves.
+    for (const server of [tls, nodes, plain]) server.emit('listening');
+    say({ listening: true });
+  });
+}
+
+await main().catch((error: unknown) => {
+  process.stderr.write(`the gateway cannot start: ${messageOf(error)}\n`);
+  process.exit(1);
+});

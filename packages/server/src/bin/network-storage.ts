@@ -1,0 +1,30 @@
+/**
+ * Works on the files of one network storage for a daemon or worker, which must not wait for a server that is gone. Started
+ * with the storage as a `dir` definition; ends with its caller.
+ */
+import { RemoteCalls } from '../host/ipc/remote-calls.ts';
+import type { StorageConfig } from '../storage/driver.ts';
+import { createDirDriver } from '../storage/drivers/dir/dir.ts';
+import { demandMounted } from '../storage/drivers/mount-point.ts';
+import { remoteLayerMethods, remoteMethods } from '../storage/drivers/network/network-process.ts';
+
+const config = JSON.parse(process.argv[2] ?? '') as StorageConfig;
+const driver = createDirDriver(config);
+type Work = (...args: unknown[]) => Promise<unknown>;
+
+/** Before every call: without the mount its folder is one of the node's own disk. */
+const mounted =
+  (work: Work): Work =>
+  async (...args) => {
+    await demandMounted(config.storage, config.properties.path ?? '', 'yes');
+    return work(...args);
+  };
+
+const methods = remoteMethods.map((name) => [name, mounted((driver[name] as Work).bind(driver))]);
+const { layers } = driver;
+const layerMethods = layers
+  ? remoteLayerMethods.map((name) => [`layers.${name}`, mounted((layers[name] as Work).bind(layers))])
+  : [];
+
+new RemoteCalls(process, Object.fromEntries([...methods, ...layerMethods]) as Record<string, Work>);
+process.on('disconnect', () => process.exit());

@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest';
+import type { MemberHealth, MemberState } from './health.ts';
+import { memberAddresses, nextStep } from './maintenance.ts';
+
+const mebibyte = 1024 ** 2;
+
+/** `n` is both the number in its name and its ID; node 1 leads. */
+function member(n: number, state: Partial<MemberState> = {}): MemberHealth {
+  return {
+    ...{ name: `pve${n}`, url: `https://10.0.0.${n}:2379` },
+    state: {
+      ...{ id: String(n), version: '3.4.23', leader: '1', isLearner: false, applied: 5000, alarms: [] },
+      ...{ size: 10 * mebibyte, used: 5 * mebibyte, quota: 2048 * mebibyte, roundTrip: 1 },
+      ...state,
+    },
+  };
+}
+const empty = { size: 200 * mebibyte, used: 50 * mebibyte };
+
+test('a file that is mostly empty is defragmented, the leader last, by the node that leads', () => {
+  const members = [member(1, empty), member(2), member(3, empty)];
+  expect(nextStep(members, 'pve1')).toMatchObject({ kind: 'defragment', member: { name: 'pve3' } });
+  expect(nextStep([member(1, empty), member(2), member(3)], 'pve1')).toMatchObject({
+    member: { name: 'pve1' },
+  });
+  expect(nextStep(members, 'pve2')).toBeUndefined();
+  expect(nextStep([member(1), member(2), member(3)], 'pve1')).toBeUndefined();
+});
+
+test.each<[string, MemberHealth]>([
+  ['does not answer', { name: 'pve2', url: 'https://10.0.0.2:2379', failure: 'no answer in time' }],
+  ['is a learner', member(2, { isLearner: true })],
+  ['is far behind', member(2, { applied: 100 })],
+  ['follows another leader', member(2, { leader: '3' })],
+  ['is damaged', member(2, { alarms: ['CORRUPT'] })],
+])('nothing is touched while a member %s', (_what, other) => {
+  expect(nextStep([member(1, empty), other, member(3, empty)], 'pve1')).toBeUndefined();
+});
+
+test('a full database comes before everything else', () => {
+  const members = [member(1), member(2, { alarms: ['NOSPACE'] }), member(3, empty)];
+  const step = nextStep(members, 'pve1');
+  expect(step?.kind === 'make room' && step.members.map(({ name }) => name)).toEqual([
+    'pve2',
+    'pve3',
+    'pve1',
+  ]);
+});
+
+test('members are those of cluster.json, and others that the store knows', () => {
+  const node = (id: number) => ({
+    ...{ id, address: `10.0.0.${id}`, port: 8006, fingerprint: '', publicKey: '' },
+  });
+  const members = { name: 'home', version: 1, nodes: { pve1: node(1), pve2: node(2), pve3: node(3) } };
+  const endpoints = ['https://10.0.0.2:2379', 'https://10.0.0.9:2379'];
+  expect(memberAddresses(members, endpoints).map(({ name }) => name)).toEqual([
+    'pve1',
+    'pve2',
+    'pve3',
+    '10.0.0.9',
+  ]);
+  expect(memberAddresses(undefined, [])).toEqual([]);
+});

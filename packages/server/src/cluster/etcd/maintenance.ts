@@ -1,0 +1,169 @@
+/**
+ * What etcd needs from time to time, so that nobody has to think of it. It forgets old revisions by itself every hour; the
+ * room that this leaves in its file is given back here, one member at a time, since a member stands still meanwhile.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { EtcdClient, type EtcdTls } from '../../config-store/etcd/client.ts';
+import type { RangeResponse } from '../../config-store/etcd/wire.ts';
+import type { Logger } from '../../host/log.ts';
+import { recordUnexpected } from '../../host/unexpected-errors.ts';
+import { clientUrl, type Members, votersOf } from '../members-document.ts';
+import { EtcdHealth, type MemberAddress, type MemberHealth, type MemberState } from './health.ts';
+
+/** Between two looks (ms). */
+const lookEvery = 60_000;
+/** Looks between two comparisons of this node's copy with etcd. */
+const verifyEvery = 60;
+/** Smaller files are not worth a standstill (bytes). */
+const smallFile = 64 * 1024 ** 2;
+/** A member that is this many changes behind may be receiving everything anew; older versions then damage what they defragment. */
+const mostBehind = 1000;
+const defragmentTime = 120_000;
+const requestTime = 10_000;
+
+export interface CareParts {
+  readonly node: string;
+  readonly members: () => readonly MemberAddress[];
+  readonly tls: () => EtcdTls | undefined;
+  /** Whether this node's copy of the configuration was complete. */
+  readonly verify: () => Promise<boolean>;
+  readonly log: Logger;
+}
+
+export type Step =
+  | { readonly kind: 'defragment'; readonly member: MemberAddress }
+  /** etcd refuses all changes since its database has reached its quota. */
+  | { readonly kind: 'make room'; readonly members: readonly MemberAddress[] };
+
+export class ClusterCare {
+  private readonly health: EtcdHealth;
+  private readonly end = new AbortController();
+  private last: readonly MemberHealth[] = [];
+  private running: Promise<void> | undefined;
+
+  constructor(private readonly parts: CareParts) {
+    this.health = new EtcdHealth(parts.tls);
+  }
+
+  open(): void {
+    this.running ??= this.run();
+  }
+
+  async close(): Promise<void> {
+    this.end.abort();
+    await this.running;
+  }
+
+  /** As of the last look. */
+  get current(): readonly MemberHealth[] {
+    return this.last;
+  }
+
+  /** Asks all members now. */
+  async look(): Promise<readonly MemberHealth[]> {
+    const members = this.parts.members();
+    this.last = members.length === 0 ? [] : await this.health.look(members);
+    return this.last;
+  }
+
+  /** Looks, and does what is due; at most one thing. */
+  async round(verifies = false): Promise<Step | undefined> {
+    const step = nextStep(await this.look(), this.parts.node);
+    if (verifies && !(await this.parts.verify()))
+      this.parts.log.warn('changes of the configuration were missing on this node; it has received them now');
+    if (!step) return undefined;
+    this.parts.log.info({ step }, 'maintenance of etcd');
+    if (step.kind === 'defragment') await this.defragment(step.member);
+    else await this.makeRoom(step.members);
+    return step;
+  }
+
+  private async run(): Promise<void> {
+    const { signal } = this.end;
+    for (let look = 1; !signal.aborted; look++) {
+      await this.round(look % verifyEvery === 0).catch((error: unknown) => {
+        if (error instanceof RyokanError || signal.aborted)
+          this.parts.log.warn({ reason: messageOf(error) }, 'the maintenance of etcd failed');
+        else recordUnexpected(error, 'the maintenance of etcd');
+      });
+      await sleep(lookEvery, undefined, { signal, ref: false }).catch(() => {});
+    }
+  }
+
+  private defragment(member: MemberAddress): Promise<unknown> {
+    return this.ask([member], '/v3/maintenance/defragment', {}, defragmentTime);
+  }
+
+  /** The order that etcd's manual gives for a full database; the alarm is taken back last. */
+  private async makeRoom(members: readonly MemberAddress[]): Promise<void> {
+    const key = { key: Buffer.from('/').toString('base64'), keys_only: true };
+    const { header } = await this.ask<RangeResponse>(members, '/v3/kv/range', key);
+    await this.ask(members, '/v3/kv/compaction', { revision: header?.revision, physical: true }).catch(
+      // Somebody has done it already.
+      () => undefined,
+    );
+    for (const member of members) await this.defragment(member);
+    const path = '/v3/maintenance/alarm';
+    const { alarms = [] } = await this.ask<{ alarms?: readonly object[] }>(members, path, { action: 'GET' });
+    for (const alarm of alarms) await this.ask(members, path, { ...alarm, action: 'DEACTIVATE' });
+  }
+
+  private async ask<Answer>(
+    members: readonly MemberAddress[],
+    path: string,
+    body: object,
+    time = requestTime,
+  ): Promise<Answer> {
+    const client = new EtcdClient(
+      members.map(({ url }) => url),
+      this.parts.tls(),
+    );
+    try {
+      return await client.request<Answer>(path, body, Date.now() + time);
+    } finally {
+      client.close();
+    }
+  }
+}
+
+/**
+ * What `self` should do now. Only the node with the leader does anything, and only while every member is well, so that no two
+ * stand still at a time; the leader's own turn is the last.
+ */
+export function nextStep(members: readonly MemberHealth[], self: string): Step | undefined {
+  const states = members.flatMap(({ state }) => state ?? []);
+  const leader = members.find(({ state }) => state !== undefined && state.id === state.leader);
+  if (leader?.name !== self || states.length < members.length || !areWell(states)) return undefined;
+  const order = [...members.filter((one) => one !== leader), leader].map(({ name, url, state }) => ({
+    member: { name, url },
+    state,
+  }));
+  if (states.some(({ alarms }) => alarms.includes('NOSPACE')))
+    return { kind: 'make room', members: order.map(({ member }) => member) };
+  const due = order.find(({ state }) => state && state.size > smallFile && state.used < state.size / 2);
+  return due && { kind: 'defragment', member: due.member };
+}
+
+function areWell(states: readonly MemberState[]): boolean {
+  const applied = states.map((one) => one.applied);
+  return (
+    new Set(states.map(({ leader }) => leader)).size === 1 &&
+    states.every(({ isLearner, alarms }) => !isLearner && !alarms.includes('CORRUPT')) &&
+    Math.max(...applied) - Math.min(...applied) <= mostBehind
+  );
+}
+
+/** Where the members of etcd are: those that vote by cluster.json, and others that the store has been told of. */
+export function memberAddresses(
+  members: Members | undefined,
+  endpoints: readonly string[],
+): readonly MemberAddress[] {
+  if (!members) return [];
+  const known = votersOf(members).flatMap((name) => {
+    const node = members.nodes[name];
+    return node ? { name, url: clientUrl(node) } : [];
+  });
+  const others = endpoints.filter((url) => !known.some((one) => one.url === url));
+  return [...known, ...others.map((url) => ({ name: new URL(url).hostname, url }))];
+}

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest';
+import { readMetrics, since, upTo } from './metrics.ts';
+
+const page = (counts: readonly number[]) => `# HELP etcd_disk_wal_fsync_duration_seconds The latency.
+# TYPE etcd_disk_wal_fsync_duration_seconds histogram
+etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} ${counts[0]}
+etcd_disk_wal_fsync_duration_seconds_bucket{le="0.002"} ${counts[1]}
+etcd_disk_wal_fsync_duration_seconds_bucket{le="8.192"} ${counts[2]}
+etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} ${counts[3]}
+etcd_disk_wal_fsync_duration_seconds_sum 0.4
+etcd_server_quota_backend_bytes 2.147483648e+09
+`;
+
+test('quota and percentiles are read from the metrics page', () => {
+  const { fsync, quota } = readMetrics(page([90, 99, 100, 100]));
+  expect(quota).toBe(2 * 1024 ** 3);
+  expect(upTo(fsync, 0.9)).toBe(0.001);
+  expect(upTo(fsync, 0.99)).toBe(0.002);
+  expect(upTo(fsync, 1)).toBe(8.192);
+});
+
+test('only what came since the last look counts', () => {
+  const before = readMetrics(page([1000, 1000, 1000, 1000])).fsync;
+  const now = readMetrics(page([1000, 1001, 1010, 1010])).fsync;
+  expect(upTo(now, 0.99)).toBe(0.001);
+  expect(upTo(since(now, before), 0.99)).toBe(8.192);
+  expect(upTo(since(before, before), 0.99)).toBeUndefined();
+});
+
+test('a member that has started anew counts from zero, and what is beyond all limits is at least the last', () => {
+  const before = readMetrics(page([1000, 1000, 1000, 1000])).fsync;
+  const now = readMetrics(page([0, 0, 0, 3])).fsync;
+  expect(upTo(since(now, before), 0.99)).toBe(8.192);
+});

@@ -1,0 +1,200 @@
+/**
+ * This node's member of etcd. It is a process of its own that outlives the daemon, as guests do: a restart or upgrade of
+ * the daemon takes no vote from the cluster.
+ */
+import { spawn } from 'node:child_process';
+import { createHash, randomBytes } from 'node:crypto';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ensureDir, readTextIfPresent } from '../../host/files.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import { run } from '../../host/process/exec.ts';
+import { claimPidFile, readPidFile, removePidFile } from '../../host/process/pidfile.ts';
+import { uptime, uptimeOf } from '../../host/process/procfs.ts';
+import { signalProcess, waitForExit } from '../../host/process/terminate.ts';
+import { addressesOf, clientUrls, type Member, peerUrls } from '../members-document.ts';
+import { clusterFiles, isOwnAddress } from '../pki/cluster-certificates.ts';
+
+export type Links = Pick<Member, 'address' | 'address1'>;
+
+export interface EtcdStart {
+  readonly node: string;
+  readonly member: Links;
+  /** `name=peerURL,…` of all members, this one included. */
+  readonly initialCluster: string;
+  readonly isNew: boolean;
+}
+
+/** Versions that lose or damage data (etcd's changelog): 3.4 before 3.4.21, 3.5.0 to 3.5.5. */
+export function damagesData(version: string): boolean {
+  const [major = 0, minor = 0, patch = 0] = version.split('.').map(Number);
+  return major === 3 && ((minor === 4 && patch < 21) || (minor === 5 && patch <= 5) || minor < 4);
+}
+
+export class EtcdProcess {
+  private readonly folder: string;
+  private readonly pidFile: string;
+  /** What the running one was started with. */
+  private readonly settingsFile: string;
+
+  constructor(private readonly paths: DataPaths) {
+    this.folder = join(paths.root, 'etcd');
+    this.pidFile = join(paths.run, 'etcd.pid');
+    this.settingsFile = join(paths.run, 'etcd.settings');
+  }
+
+  get isRunning(): boolean {
+    return readPidFile(this.pidFile) !== undefined;
+  }
+
+  /** It was started, and has ended by itself. */
+  get hasEnded(): boolean {
+    return !this.isRunning && existsSync(this.pidFile);
+  }
+
+  /** Seconds since its start; 0 while it does not run. */
+  get age(): number {
+    const process = readPidFile(this.pidFile);
+    return process ? uptimeOf(process, uptime()) : 0;
+  }
+
+  get hasData(): boolean {
+    return existsSync(join(this.folder, 'member'));
+  }
+
+  /** Whether the running one answers at these addresses, and trusts those whom this node trusts now. */
+  isUpToDate(member: Links): boolean {
+    const text = readTextIfPresent(this.settingsFile);
+    if (text === undefined) return false;
+    const [urls, trusted, missing = []] = JSON.parse(text) as [string[], string, string[]?];
+    return JSON.stringify([urls, trusted]) === this.settingsOf(member) && !missing.some(isOwnAddress);
+  }
+
+  /** Starts it on its data, or on `start.initialCluster` when it has none. No error when it runs. */
+  async start({ node, member, initialCluster, isNew }: EtcdStart): Promise<void> {
+    if (this.isRunning) return;
+    await etcdVersion();
+    await ensureDir(this.folder, { mode: 0o700 });
+    const { ca, cert, key } = clusterFiles(this.paths);
+    const [clients, peers] = [clientUrls(member).join(','), peerUrls(member).join(',')];
+    const here = linksHere(member);
+    const missing = addressesOf(member).filter((address) => !addressesOf(here).includes(address));
+    const settings = this.settingsOf(member, missing);
+    const args = [
+      ...['--name', node, '--data-dir', this.folder, '--log-level', 'warn', '--logger', 'zap'],
+      ...['--listen-client-urls', clientUrls(here).join(','), '--advertise-client-urls', clients],
+      ...['--listen-peer-urls', peerUrls(here).join(','), '--initial-advertise-peer-urls', peers],
+      ...['--initial-cluster', initialCluster, '--initial-cluster-state', isNew ? 'new' : 'existing'],
+      // IDs derive from it. Members of an earlier cluster at these addresses must not take this one for theirs.
+      ...(isNew ? ['--initial-cluster-token', randomBytes(12).toString('hex')] : []),
+      ...['--cert-file', cert, '--key-file', key, '--trusted-ca-file', ca, '--client-cert-auth'],
+      ...[
+        '--peer-cert-file',
+        cert,
+        '--peer-key-file',
+        key,
+        '--peer-trusted-ca-file',
+        ca,
+        '--peer-client-cert-auth',
+      ],
+      ...['--auto-compaction-mode', 'periodic', '--auto-compaction-retention', '1h'],
+      // A node that comes back must not disturb the leader; the default only from 3.5 on.
+      '--pre-vote',
+    ];
+    const log = openSync(join(this.paths.log, 'etcd.log'), 'a', 0o640);
+    try {
+      const child = spawn('etcd', args, {
+        ...{ detached: true, cwd: '/', stdio: ['ignore', log, log] },
+        env: { PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' },
+      });
+      child.on('error', () => {});
+      if (child.pid !== undefined) claimPidFile(this.pidFile, child.pid);
+      writeFileSync(this.settingsFile, settings);
+      child.unref();
+    } finally {
+      closeSync(log);
+    }
+  }
+
+  /** Starts it again on its data; on nothing when it has none and `initialCluster` is not known. */
+  async resume(node: string, member: Links, initialCluster?: string): Promise<void> {
+    if (this.isRunning || (!this.hasData && initialCluster === undefined)) return;
+    await this.start({
+      node,
+      member,
+      initialCluster:
+        initialCluster ??
+        peerUrls(member)
+          .map((url) => `${node}=${url}`)
+          .join(','),
+      isNew: false,
+    });
+  }
+
+  /**
+   * Ends it and starts it again at once. Killed, since it would wait seconds for those who watch it; what it has acknowledged is on
+   * its disk.
+   */
+  async restart(node: string, member: Links): Promise<void> {
+    const process = readPidFile(this.pidFile);
+    if (process) {
+      signalProcess(process, 'SIGKILL');
+      await waitForExit(process, 10_000);
+    }
+    removePidFile(this.pidFile);
+    await this.resume(node, member);
+  }
+
+  async stop(): Promise<void> {
+    const process = readPidFile(this.pidFile);
+    if (process) {
+      signalProcess(process, 'SIGTERM');
+      if (!(await waitForExit(process, 10_000))) signalProcess(process, 'SIGKILL');
+      await waitForExit(process, 5_000);
+    }
+    removePidFile(this.pidFile);
+  }
+
+  /** `missing`: addresses at which it does not listen, as the machine has lacked them. */
+  private settingsOf(member: Links, missing: readonly string[] = []): string {
+    const trusted = createHash('sha256')
+      .update(readFileSync(clusterFiles(this.paths).ca))
+      .digest('hex');
+    return JSON.stringify([clientUrls(member), trusted, ...(missing.length > 0 ? [missing] : [])]);
+  }
+
+  /** A member that was removed cannot use its data again. */
+  async discard(): Promise<void> {
+    if (!this.isRunning && !existsSync(this.folder)) return;
+    await this.stop();
+    await rm(this.folder, { recursive: true, force: true });
+  }
+}
+
+/** etcd does not start with an address that the machine lacks, although the other network may work. */
+function linksHere(member: Links): Links {
+  const [address, address1] = addressesOf(member).filter(isOwnAddress);
+  if (address === undefined) return member;
+  return { address, ...(address1 === undefined ? {} : { address1 }) };
+}
+
+/** Version of the installed etcd; rejects with 'unsupported' when there is none or when it damages data. */
+export async function etcdVersion(): Promise<string> {
+  const found = await run('etcd', ['--version']).catch((cause: unknown) => {
+    throw new RyokanError(
+      'unsupported',
+      msg('cluster.etcdMissing')`A cluster needs etcd, which is not installed: apt-get install etcd-server`,
+      { cause },
+    );
+  });
+  const version = /etcd Version: (\S+)/.exec(found.stdout)?.[1] ?? '';
+  if (damagesData(version))
+    throw new RyokanError(
+      'unsupported',
+      msg('cluster.etcdDamages')`etcd ${version} can lose data. Install 3.4.21, 3.5.6 or a later version`,
+    );
+  return version;
+}

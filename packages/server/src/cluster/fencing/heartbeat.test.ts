@@ -1,0 +1,249 @@
+import { beforeEach, expect, test } from 'vitest';
+import type {
+  Compare,
+  KeyValue,
+  RequestOperation,
+  TransactionRequest,
+  TransactionResponse,
+} from '../../config-store/etcd/wire.ts';
+import { decode, encode, toNumber } from '../../config-store/etcd/wire.ts';
+import { Heartbeat } from './heartbeat.ts';
+import { keys, limits, silenceLimit } from './keys.ts';
+import { HeartbeatSight } from './peer-liveness.ts';
+
+/** Transactions on a map. Everybody sees each change at once, except those who are cut off. */
+class Etcd {
+  readonly data = new Map<string, { value: string; revision: number }>();
+  readonly watchers = new Set<HeartbeatSight>();
+  private revision = 0;
+
+  transact({ compare, success, failure }: TransactionRequest): TransactionResponse {
+    const succeeded = compare.every((one) => this.holds(one));
+    this.revision++;
+    const responses = (succeeded ? success : failure).map((one) => this.carryOut(one));
+    return { header: { revision: `${this.revision}` }, succeeded, responses };
+  }
+
+  private holds({ key, target, mod_revision }: Compare): boolean {
+    const revision = this.data.get(decode(key))?.revision ?? 0;
+    return revision === (target === 'CREATE' ? 0 : toNumber(mod_revision));
+  }
+
+  private carryOut(one: RequestOperation) {
+    if ('request_range' in one) {
+      const { key, range_end } = one.request_range;
+      if (range_end === undefined) return { response_range: { kvs: this.find(key) } };
+      const found = [...this.data.keys()].filter((name) => name >= decode(key) && name < decode(range_end));
+      return { response_range: { kvs: found.flatMap((name) => this.find(encode(name))) } };
+    }
+    if ('request_put' in one) {
+      const { key, value } = one.request_put;
+      this.data.set(decode(key), { value: decode(value), revision: this.revision });
+      for (const watcher of this.watchers) for (const found of this.find(key)) watcher.see(found);
+      return {};
+    }
+    const { key } = one.request_delete_range;
+    this.data.delete(decode(key));
+    for (const watcher of this.watchers) watcher.forget(key);
+    return {};
+  }
+
+  private find(key: string): KeyValue[] {
+    const found = this.data.get(decode(key));
+    return found
+      ? [{ key, value: Buffer.from(found.value).toString('base64'), mod_revision: `${found.revision}` }]
+      : [];
+  }
+}
+
+/** A node with its guard, as far as the heartbeat process sees it. */
+class Node {
+  readonly sight: HeartbeatSight;
+  readonly heartbeat: Heartbeat;
+  readonly heard: string[] = [];
+  isCut = false;
+  /** Its heartbeats arrive, their answers do not. */
+  isDeaf = false;
+  /** When it was last told that a heartbeat has succeeded counts as sent (ms). */
+  lastSent = 0;
+
+  constructor(
+    readonly name: string,
+    etcd: Etcd,
+    clock: () => number,
+  ) {
+    this.sight = new HeartbeatSight(undefined, clock);
+    etcd.watchers.add(this.sight);
+    this.heartbeat = new Heartbeat({
+      node: name,
+      beat: limits,
+      sight: this.sight,
+      client: () => ({
+        request: async <Answer>(_path: string, body: object) => {
+          if (this.isCut) throw new Error('no answer');
+          const answer = etcd.transact(body as TransactionRequest) as Answer;
+          if (this.isDeaf) throw new Error('no answer');
+          return answer;
+        },
+      }),
+      clock: () => BigInt(clock()) * 1_000_000n,
+      uptime: clock,
+      guard: {
+        sent: (at) => {
+          this.heard.push('sent');
+          this.lastSent = Number(at / 1_000_000n);
+        },
+        fenced: (guests) => this.heard.push(`fenced ${guests.join(' ')}`),
+        log: () => {},
+      },
+    });
+  }
+}
+
+const limit = silenceLimit(limits) / 1000;
+let etcd: Etcd;
+let nodes: [Node, Node, Node];
+let time: number;
+
+beforeEach(() => {
+  time = 0;
+  etcd = new Etcd();
+  const make = (name: string) => new Node(name, etcd, () => time);
+  nodes = [make('pve1'), make('pve2'), make('pve3')];
+});
+
+async function seconds(count: number): Promise<void> {
+  for (let second = 0; second < count; second++) {
+    for (const { heartbeat } of nodes) {
+      await heartbeat.beat();
+      await heartbeat.fenceSilent();
+    }
+    time += 1000;
+  }
+}
+const fenced = () => [...etcd.data.keys()].filter((key) => key.includes('/fence/'));
+
+test('the silence limit covers the deadline of the guard, the watchdog and a margin', () => {
+  expect(limit).toBe(16);
+});
+
+test('a silent node is fenced after the limit, not before, and takes part again without its guests', async () => {
+  const [one, two] = nodes;
+  two.heartbeat.guard('100 101');
+  await seconds(5);
+  expect(fenced()).toEqual([]);
+  two.isCut = true;
+  await seconds(limit - 1);
+  expect(fenced()).toEqual([]);
+  await seconds(2);
+  expect(fenced()).toEqual([keys.fence('pve2')]);
+  expect([...one.sight.guarded('pve2')]).toEqual([100, 101]);
+
+  two.isCut = false;
+  two.heard.length = 0;
+  await seconds(2);
+  // It may not run HA guests until the guard says that none is left.
+  expect(two.heard).toEqual(['fenced 100 101', 'fenced 100 101']);
+  await two.heartbeat.rejoin();
+  expect(fenced()).toEqual([]);
+  expect(two.heard.at(-1)).toBe('sent');
+  await seconds(1);
+  expect(one.sight.guarded('pve2').has(100)).toBe(true);
+});
+
+test('a node that is heard, but no longer hears, is fenced soon after its guard has given up', async () => {
+  const [, two] = nodes;
+  await seconds(5);
+  two.isDeaf = true;
+  await seconds(6);
+  two.isCut = true;
+  await seconds(limit - 5);
+  expect(fenced()).toEqual([]);
+  await seconds(2);
+  expect(fenced()).toEqual([keys.fence('pve2')]);
+  expect(time).toBeGreaterThanOrEqual(two.lastSent + limit * 1000);
+});
+
+test('heartbeats that are heard after the guard has given up delay the fence no further', async () => {
+  const [, two] = nodes;
+  await seconds(5);
+  two.isDeaf = true;
+  await seconds(13);
+  two.isCut = true;
+  expect(fenced()).toEqual([]);
+  await seconds(limit - 13 + 3);
+  expect(fenced()).toEqual([keys.fence('pve2')]);
+});
+
+test('after a failure of the whole cluster nobody is fenced', async () => {
+  await seconds(5);
+  for (const node of nodes) node.isCut = true;
+  await seconds(60);
+  for (const node of nodes) node.isCut = false;
+  await seconds(10);
+  expect(fenced()).toEqual([]);
+});
+
+test('a heartbeat that an election has delayed counts from when it was sent', async () => {
+  const [one, two] = nodes;
+  await seconds(5);
+  etcd.watchers.clear();
+  two.isDeaf = true;
+  await two.heartbeat.beat();
+  const sent = time;
+  two.isCut = true;
+  time += 3500;
+  await one.heartbeat.beat();
+  const counted = one.sight.beats.get('pve2')?.at ?? 0;
+  expect(counted).toBeGreaterThanOrEqual(sent);
+  expect(counted).toBeLessThan(sent + 100);
+});
+
+test('no answer lets a guard count from a later moment than the others do', async () => {
+  const [one, two] = nodes;
+  for (let round = 0; round < 300; round++) {
+    // Any pattern of lost answers, the same in each run.
+    two.isDeaf = (round * 7919) % 11 < 7;
+    await seconds(1);
+    const counted = one.sight.beats.get('pve2')?.at ?? 0;
+    expect(two.lastSent).toBeLessThanOrEqual(counted);
+  }
+  expect(fenced()).toEqual([]);
+});
+
+test('a watch that hangs neither fences a living node nor delays the fence of a dead one', async () => {
+  const [one, two, three] = nodes;
+  await seconds(2);
+  etcd.watchers.clear();
+  await seconds(limit + 5);
+  expect(fenced()).toEqual([]);
+  expect([one, two, three].every(({ heard }) => heard.every((line) => line === 'sent'))).toBe(true);
+  two.isCut = true;
+  await seconds(limit + 2);
+  expect(fenced()).toEqual([keys.fence('pve2')]);
+});
+
+test('a node that leaves in order can be replaced at once; one that leaves its guests running cannot', async () => {
+  const [one, two, three] = nodes;
+  two.heartbeat.guard('100');
+  three.heartbeat.guard('100');
+  await seconds(2);
+  expect(await two.heartbeat.end('fenced')).toBe(true);
+  expect(await three.heartbeat.end('open')).toBe(true);
+  expect(fenced()).toEqual([keys.fence('pve2')]);
+  expect(one.sight.guarded('pve2').has(100)).toBe(true);
+  await seconds(limit * 2);
+  expect(fenced()).toEqual([keys.fence('pve2')]);
+  expect(one.sight.guarded('pve3').size).toBe(0);
+});
+
+test('the last word needs an answer', async () => {
+  const [one] = nodes;
+  await seconds(1);
+  one.isCut = true;
+  expect(await one.heartbeat.end('fenced')).toBe(false);
+  one.isCut = false;
+  one.heard.length = 0;
+  await seconds(1);
+  expect(one.heard).toEqual(['sent']);
+});

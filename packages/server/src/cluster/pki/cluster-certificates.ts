@@ -1,0 +1,191 @@
+/**
+ * Certificates between the nodes of a cluster. Each node has an authority of its own, which certifies that node alone, and
+ * whose key never leaves it. Everybody trusts the authorities of the present members (trust.ts): removing a node ends its
+ * access, whatever it has kept.
+ */
+import { createHash, X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { isIpv4, isIpv6 } from '@ryokan/api/schema/formats.ts';
+import type { EtcdTls } from '../../config-store/etcd/client.ts';
+import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import { run } from '../../host/process/exec.ts';
+
+const authorityDays = 7300;
+const nodeDays = 3650;
+/** A certificate is replaced when it ends within this time (ms). */
+const renewBefore = 365 * 24 * 3600 * 1000;
+const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
+
+export interface ClusterFiles {
+  /** The authorities that this node trusts. */
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+  /** The node's own authority. */
+  readonly authority: string;
+  readonly authorityKey: string;
+  /** A certificate that the others do not trust yet. */
+  readonly next: string;
+}
+
+export function clusterFiles(paths: DataPaths): ClusterFiles {
+  const at = (name: string) => join(paths.pki, 'cluster', name);
+  return {
+    ...{ ca: at('ca.pem'), cert: at('node.pem'), key: at('node.key') },
+    ...{ authority: at('authority.pem'), authorityKey: at('authority.key'), next: at('next.pem') },
+  };
+}
+
+/** What this node shows to etcd; undefined outside a cluster. */
+export function clusterTls(paths: DataPaths): EtcdTls | undefined {
+  const files = clusterFiles(paths);
+  if (!existsSync(files.cert)) return undefined;
+  return { ca: readFileSync(files.ca), cert: readFileSync(files.cert), key: readFileSync(files.key) };
+}
+
+/** How the others know this node: PEM texts. */
+export interface Identity {
+  readonly authority: string;
+  readonly publicKey: string;
+}
+
+export function readIdentity(paths: DataPaths): Identity {
+  const files = clusterFiles(paths);
+  const cert = new X509Certificate(readFileSync(files.cert));
+  return {
+    authority: readFileSync(files.authority, 'utf8'),
+    publicKey: cert.publicKey.export({ type: 'spki', format: 'pem' }) as string,
+  };
+}
+
+/** SHA-256 of an authority, in hexadecimal digits. */
+export const authorityDigest = (authority: string): string =>
+  createHash('sha256').update(new X509Certificate(authority).raw).digest('hex');
+
+/** A new authority, key and certificate of this node, which trusts only itself so far. */
+export async function makeIdentity(
+  paths: DataPaths,
+  node: string,
+  addresses: readonly string[],
+): Promise<Identity> {
+  await removeIdentity(paths);
+  await ensureDir(join(paths.pki, 'cluster'), { mode: 0o700 });
+  const files = clusterFiles(paths);
+  await makeAuthority(paths, node);
+  await writeSecret(files.ca, await readFile(files.authority));
+  await inWorkFolder(paths, async (at) => {
+    await run('openssl', ['req', ...newKey, '-subj', subject(node), '-keyout', at('key'), '-out', at('csr')]);
+    await writeSecret(files.key, await readFile(at('key')));
+  });
+  await certify(paths, node, addresses, files.cert);
+  return readIdentity(paths);
+}
+
+const subject = (node: string): string => `/O=Ryokan/CN=${node.slice(0, 64)}`;
+const writeSecret = (path: string, data: string | Uint8Array) => writeFileAtomic(path, data, { mode: 0o600 });
+
+async function makeAuthority(paths: DataPaths, node: string): Promise<void> {
+  const files = clusterFiles(paths);
+  await inWorkFolder(paths, async (at) => {
+    await run('openssl', [
+      ...['req', '-x509', ...newKey, '-days', String(authorityDays)],
+      // Different names, since an authority is looked up by its name among all that are trusted.
+      ...['-subj', `/O=Ryokan/CN=${node.slice(0, 40)} authority ${Date.now()}`],
+      ...['-addext', 'basicConstraints=critical,CA:TRUE,pathlen:0'],
+      ...['-addext', 'keyUsage=critical,keyCertSign,cRLSign', '-keyout', at('key'), '-out', at('cert')],
+    ]);
+    await writeSecret(files.authorityKey, await readFile(at('key')));
+    await writeSecret(files.authority, await readFile(at('cert')));
+  });
+}
+
+/**
+ * Every address from which this machine may send: etcd refuses a peer whose source address is not in its certificate.
+ */
+export function ownAddresses(): string[] {
+  return Object.values(networkInterfaces())
+    .flatMap((list) => list ?? [])
+    .map(({ address }) => address)
+    .filter((address) => !address.startsWith('fe80:'));
+}
+
+/** Whether this machine has an address now. A name counts as one that it has. */
+export function isOwnAddress(address: string): boolean {
+  const isNumeric = isIpv4(address) || isIpv6(address);
+  return !isNumeric || address.startsWith('127.') || ownAddresses().includes(address);
+}
+
+/**
+ * Renews the certificate when it expires soon or lacks an address that the node has now. Its key stays, and so does the
+ * authority, so that nobody else has to know. A node of a cluster from before nodes had authorities gets one.
+ */
+export async function refreshCertificate(
+  paths: DataPaths,
+  node: string,
+  addresses: readonly string[],
+): Promise<void> {
+  const files = clusterFiles(paths);
+  if (!existsSync(files.authority)) {
+    await makeAuthority(paths, node);
+    await certify(paths, node, addresses, files.next);
+  }
+  if (existsSync(files.next)) return;
+  const cert = new X509Certificate(readFileSync(files.cert));
+  const covers = addresses.every((one) => !(isIpv4(one) || isIpv6(one)) || cert.checkIP(one) !== undefined);
+  if (!covers || Date.parse(cert.validTo) - Date.now() < renewBefore)
+    await certify(paths, node, addresses, files.cert);
+}
+
+/** Certifies the node's key for its name and addresses; for servers and clients, since etcd's gateway shows it to etcd itself. */
+export async function certify(
+  paths: DataPaths,
+  node: string,
+  addresses: readonly string[],
+  target: string,
+): Promise<void> {
+  const files = clusterFiles(paths);
+  const names = [...new Set(addresses)].map((address) =>
+    isIpv4(address) || isIpv6(address) ? `IP:${address}` : `DNS:${address}`,
+  );
+  await inWorkFolder(paths, async (at) => {
+    await writeFile(
+      at('ext'),
+      `subjectAltName=${[`DNS:${node}`, ...names].join(',')}\nbasicConstraints=CA:FALSE\nextendedKeyUsage=serverAuth,clientAuth\nkeyUsage=digitalSignature\n`,
+    );
+    await run('openssl', ['req', '-new', '-key', files.key, '-subj', subject(node), '-out', at('csr')]);
+    await run('openssl', [
+      ...['x509', '-req', '-in', at('csr'), '-CA', files.authority, '-CAkey', files.authorityKey],
+      ...['-CAcreateserial', '-CAserial', at('serial'), '-days', String(nodeDays)],
+      ...['-extfile', at('ext'), '-out', at('cert')],
+    ]);
+    await writeSecret(target, await readFile(at('cert')));
+  });
+}
+
+/** Writes which authorities this node trusts; true when they are others than before. */
+export async function storeTrusted(paths: DataPaths, authorities: string): Promise<boolean> {
+  const { ca } = clusterFiles(paths);
+  if (readTextIfPresent(ca) === authorities) return false;
+  await writeSecret(ca, authorities);
+  return true;
+}
+
+export const removeIdentity = (paths: DataPaths): Promise<void> =>
+  rm(join(paths.pki, 'cluster'), { recursive: true, force: true });
+
+/** `at` gives paths in a new folder that only root can read and that is gone afterwards. */
+async function inWorkFolder<Result>(
+  paths: DataPaths,
+  work: (at: (name: string) => string) => Promise<Result>,
+): Promise<Result> {
+  const folder = await mkdtemp(join(paths.pki, 'new-'));
+  try {
+    return await work((name) => join(folder, name));
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}

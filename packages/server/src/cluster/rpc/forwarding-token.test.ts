@@ -1,0 +1,81 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { dataPaths } from '../../host/paths.ts';
+import { ownFeatures } from '../features.ts';
+import { membersText } from '../members-document.ts';
+import { clusterFiles } from '../pki/cluster-certificates.ts';
+import { Passes, type ShownPass } from './forwarding-token.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'pass-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+afterEach(() => void vi.useRealTimers());
+
+const paths = dataPaths(folder);
+const { privateKey, publicKey } = generateKeyPairSync('ec', {
+  namedCurve: 'P-256',
+  privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+  publicKeyEncoding: { type: 'spki', format: 'pem' },
+});
+mkdirSync(dirname(clusterFiles(paths).key), { recursive: true });
+writeFileSync(clusterFiles(paths).key, privateKey);
+const member = { id: 1, address: '10.0.0.1', port: 8006, fingerprint: 'AA:BB', publicKey };
+const older = { ...member, id: 2 };
+const text = membersText({
+  ...{ name: 'c', version: 1 },
+  nodes: { one: { ...member, features: ownFeatures }, older },
+});
+const store = { get: (path: string) => ({ path, text, revision: 1 }) };
+const one = new Passes(store, paths, 'one');
+const two = new Passes(store, paths, 'two');
+
+const holder = { user: 'ann@pve', session: 'abc', remote: '192.0.2.7' };
+const url = '/api2/json/nodes/two/status';
+const shown = (pass: string, more: Partial<ShownPass> = {}): ShownPass => ({
+  ...{ pass, method: 'GET', url, certificate: 'AA:BB', upload: undefined },
+  ...more,
+});
+
+test('a pass names the caller, once, for one call to one node', () => {
+  const pass = one.issue('two', holder, 'GET', url);
+  for (const other of [
+    shown(pass, { method: 'POST' }),
+    shown(pass, { url: `${url}?x=1` }),
+    shown(pass, { certificate: 'CC:DD' }),
+    shown(pass, { certificate: undefined }),
+    shown(pass, { upload: 'commit' }),
+    shown(`${pass.slice(0, -4)}AAAA`),
+    shown('x'),
+  ])
+    expect(() => two.accept(other)).toThrow('not authorized');
+  expect(() => one.accept(shown(pass))).toThrow('not authorized');
+  expect(two.accept(shown(pass))).toEqual(holder);
+  expect(() => two.accept(shown(pass))).toThrow('not authorized');
+});
+
+test('a node of the first release with clusters shows no certificate', () => {
+  const other = new Passes(store, paths, 'older');
+  const pass = other.issue('two', holder, 'GET', url);
+  expect(() => two.accept(shown(pass, { certificate: 'CC:DD' }))).toThrow('not authorized');
+  expect(two.accept(shown(pass, { certificate: undefined }))).toEqual(holder);
+});
+
+test('a pass that is too old is refused, but an upload may take hours', () => {
+  vi.useFakeTimers();
+  const old = one.issue('two', holder, 'GET', url);
+  const upload = one.issue('two', holder, 'GET', url);
+  expect(two.accept(shown(upload, { upload: 'begin' }))).toEqual(holder);
+  vi.advanceTimersByTime(3 * 3600_000);
+  expect(() => two.accept(shown(old))).toThrow('not authorized');
+  expect(two.accept(shown(upload, { upload: 'commit' }))).toEqual(holder);
+  expect(() => two.accept(shown(upload, { upload: 'commit' }))).toThrow('not authorized');
+});
+
+test('a long URL does not make a long pass', () => {
+  const long = `${url}?text=${'x'.repeat(12_000)}`;
+  const pass = one.issue('two', holder, 'GET', long);
+  expect(pass.length).toBeLessThan(1000);
+  expect(two.accept(shown(pass, { url: long }))).toEqual(holder);
+});

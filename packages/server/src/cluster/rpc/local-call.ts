@@ -1,0 +1,26 @@
+/** Calls of a node's tasks to its own daemon, as root@pam: only the daemon starts tasks. */
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import type { NodeCall } from './node-calls.ts';
+
+/** Rejects with 'failed' and the daemon's own words when it refuses. */
+export async function callOwnNode<T>(
+  { paths }: { readonly paths: Pick<DataPaths, 'daemonSocket'> },
+  { method, path, params }: NodeCall,
+  signal: AbortSignal,
+): Promise<T> {
+  const sent = request({
+    ...{ socketPath: paths.daemonSocket, method, path: `/api2/json${path}`, signal },
+    headers: params ? { 'Content-Type': 'application/json' } : {},
+  });
+  sent.end(params && JSON.stringify(params));
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  const chunks: Buffer[] = [];
+  for await (const chunk of response) chunks.push(chunk as Buffer);
+  if (response.statusCode !== 200)
+    throw new RyokanError('failed', msg('node.refused')`The node responded: ${response.statusMessage ?? ''}`);
+  return (JSON.parse(Buffer.concat(chunks).toString('utf8')) as { data: T }).data;
+}

@@ -1,0 +1,79 @@
+/** Calls of this node's own tasks to the API of another node of the cluster, as root@pam. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import {
+  type NodeAddress,
+  NodeAgent,
+  type NodeIdentity,
+  passHeader,
+} from '../../host/net/peer-https-agent.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import { readMembers } from '../members-document.ts';
+import { loadCertificate } from '../pki/node-certificate.ts';
+import { Passes } from './forwarding-token.ts';
+import { askNode, connectTimeout } from './node-request.ts';
+
+interface CallServices {
+  readonly store: ConfigStore;
+  readonly paths: DataPaths;
+  readonly settings: { readonly node: string };
+}
+
+export interface NodeCall {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
+  /** Below `/api2/json`. */
+  readonly path: string;
+  /** Sent right after a GET, whose connection it takes: the other node has not closed that yet. */
+  readonly isNext?: boolean;
+  /** Of the body. */
+  readonly params?: Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
+}
+
+const caller = { user: 'root@pam', remote: '' };
+/** Milliseconds for an answer. */
+const timeout = 30_000;
+
+/** By fingerprint of the other node. A task asks a node many times how far it is; a handshake each time takes longer than the answer. */
+const agents = new Map<string, { readonly key: string; readonly agent: NodeAgent }>();
+
+function agentFor(node: NodeAddress, identity: NodeIdentity): NodeAgent {
+  const { address, address1 = '', port, fingerprint } = node;
+  const key = [address, address1, port, identity.cert].join(' ');
+  const kept = agents.get(fingerprint);
+  if (kept?.key === key) return kept.agent;
+  kept?.agent.destroy();
+  const agent = new NodeAgent(node, { identity, connectTimeout, keepAlive: true });
+  agents.set(fingerprint, { key, agent });
+  return agent;
+}
+
+/** Rejects with 'unavailable' when the node does not answer, with 'failed' and its own words when it refuses. */
+export async function callNode<T>(
+  { store, paths, settings }: CallServices,
+  node: string,
+  { method, path, params, isNext }: NodeCall,
+  signal?: AbortSignal,
+): Promise<T> {
+  const member = readMembers(store)?.nodes[node];
+  if (!member) throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
+  const url = `/api2/json${path}`;
+  const identity = await loadCertificate(paths.pki, settings.node);
+  const answer = await askNode(member, {
+    method,
+    url,
+    headers: {
+      [passHeader]: new Passes(store, paths, settings.node).issue(node, caller, method, url),
+      ...(params ? { 'Content-Type': 'application/json' } : {}),
+    },
+    body: params && Buffer.from(JSON.stringify(params)),
+    timeout,
+    identity,
+    // Only what may reach the other node twice.
+    ...(method === 'GET' || isNext ? { agent: agentFor(member, identity) } : {}),
+    ...(signal ? { signal } : {}),
+  });
+  if (answer.status !== 200)
+    throw new RyokanError('failed', msg('cluster.nodeRefused')`Node '${node}' responded: ${answer.reason}`);
+  return (JSON.parse(answer.body.toString('utf8')) as { data: T }).data;
+}

@@ -1,0 +1,76 @@
+/** One call to the API of another node, whose answer fits into memory. */
+import type { IncomingMessage } from 'node:http';
+import { type RequestOptions, request } from 'node:https';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import {
+  type NodeAddress,
+  NodeAgent,
+  type NodeIdentity,
+  unreachableText,
+} from '../../host/net/peer-https-agent.ts';
+
+export interface NodeAnswer {
+  readonly status: number;
+  readonly reason: string;
+  readonly headers: IncomingMessage['headers'];
+  readonly body: Buffer;
+}
+
+export interface NodeRequest {
+  readonly method: string;
+  /** As on the wire: path and query. */
+  readonly url: string;
+  readonly headers?: RequestOptions['headers'];
+  readonly body?: Buffer | undefined;
+  /** Milliseconds until the answer must be there. */
+  readonly timeout: number;
+  readonly signal?: AbortSignal;
+  readonly identity?: NodeIdentity | undefined;
+  /** Has connections from earlier calls; default: a new connection. */
+  readonly agent?: NodeAgent | undefined;
+}
+
+/** Milliseconds until a connection must stand. */
+export const connectTimeout = 5000;
+
+/** Rejects with RyokanError 'unavailable' when the node does not answer in time or is another one. */
+export function askNode(node: NodeAddress, options: NodeRequest): Promise<NodeAnswer> {
+  return new Promise((resolve, reject) => {
+    const { method, url, headers = {}, body, timeout, signal, identity } = options;
+    const sent = request({
+      ...{ host: node.address, port: node.port, method, path: url },
+      headers: { ...headers, ...(body?.length ? { 'Content-Length': body.length } : {}) },
+      agent:
+        options.agent ?? new NodeAgent(node, { identity, connectTimeout: Math.min(connectTimeout, timeout) }),
+      ...(signal ? { signal } : {}),
+    });
+    const fail = (cause: unknown) => {
+      clearTimeout(timer);
+      // The other node has closed a connection that nobody used: it has not seen the call.
+      if (sent.reusedSocket && (cause as NodeJS.ErrnoException).code === 'ECONNRESET')
+        return resolve(askNode(node, { ...options, agent: undefined }));
+      reject(unreachable(node, cause));
+    };
+    const timer = setTimeout(() => sent.destroy(new Error(`no answer within ${timeout / 1000} s`)), timeout);
+    sent.on('error', fail);
+    sent.end(body);
+    sent.on('response', (response) => {
+      const chunks: Buffer[] = [];
+      response.on('data', (chunk: Buffer) => chunks.push(chunk));
+      response.on('error', fail);
+      response.on('end', () => {
+        clearTimeout(timer);
+        resolve({
+          status: response.statusCode ?? 0,
+          reason: response.statusMessage ?? '',
+          headers: response.headers,
+          body: Buffer.concat(chunks),
+        });
+      });
+    });
+  });
+}
+
+function unreachable(node: NodeAddress, cause: unknown): RyokanError {
+  return new RyokanError('unavailable', unreachableText(node, cause), { cause });
+}

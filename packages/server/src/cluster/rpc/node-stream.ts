@@ -1,0 +1,93 @@
+/** An event stream of another node (text/event-stream), read message by message. */
+import { request } from 'node:https';
+import { type NodeAddress, NodeAgent, type NodeIdentity } from '../../host/net/peer-https-agent.ts';
+import { connectTimeout } from './node-request.ts';
+
+export interface NodeStreamRequest {
+  /** As on the wire: path and query. */
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly identity: NodeIdentity;
+  readonly signal: AbortSignal;
+  /** Milliseconds without a byte after which the stream counts as lost. */
+  readonly silence: number;
+}
+
+/** `type` is empty for messages without one. */
+export type OnMessage = (type: string, data: string) => void;
+
+/** Longest message in characters: more is not one of ours. */
+const longest = 256 * 1024 * 1024;
+
+/** Never resolves: rejects when the stream ends, for whatever reason, and when `signal` aborts. */
+export function readNodeStream(
+  node: NodeAddress,
+  { url, headers, identity, signal, silence }: NodeStreamRequest,
+  onMessage: OnMessage,
+): Promise<never> {
+  return new Promise((_resolve, reject) => {
+    const sent = request({
+      ...{ host: node.address, port: node.port, path: url, headers, signal },
+      agent: new NodeAgent(node, { identity, connectTimeout: Math.min(connectTimeout, silence) }),
+    });
+    const lost = () => sent.destroy(new Error(`no answer for ${silence / 1000} s`));
+    let timer = setTimeout(lost, silence);
+    const heard = () => {
+      clearTimeout(timer);
+      timer = setTimeout(lost, silence);
+    };
+    sent.on('error', reject);
+    sent.once('close', () => {
+      clearTimeout(timer);
+      reject(new Error('the connection was closed'));
+    });
+    sent.on('response', (response) => {
+      if (response.statusCode !== 200)
+        return void sent.destroy(new Error(`it answered ${response.statusCode} ${response.statusMessage}`));
+      response.setEncoding('utf8');
+      response.on('error', reject);
+      const read = messageReader(onMessage);
+      response.on('data', (chunk: string) => {
+        heard();
+        try {
+          read(chunk);
+        } catch (error) {
+          sent.destroy(error instanceof Error ? error : new Error(String(error)));
+        }
+      });
+    });
+    sent.end();
+  });
+}
+
+/** Takes a stream apart as it arrives; a message may come in any number of pieces. */
+export function messageReader(onMessage: OnMessage): (chunk: string) => void {
+  // Joined when the end is there: a long message has thousands of pieces.
+  let pieces: string[] = [];
+  let length = 0;
+  return (chunk) => {
+    // The mark between two messages may itself be cut.
+    const last = pieces.at(-1);
+    const text = last?.endsWith('\n') ? `${pieces.pop()}${chunk}` : chunk;
+    const messages = text.split('\n\n');
+    const rest = messages.pop() ?? '';
+    for (const message of messages) {
+      takeMessage(pieces.join('') + message, onMessage);
+      pieces = [];
+      length = 0;
+    }
+    if (rest !== '') pieces.push(rest);
+    length += rest.length;
+    if (length > longest) throw new Error('a message is too long');
+  };
+}
+
+function takeMessage(text: string, onMessage: OnMessage): void {
+  let type = '';
+  let data: string | undefined;
+  for (const line of text.split('\n')) {
+    if (line.startsWith('event: ')) type = line.slice('event: '.length);
+    else if (line.startsWith('data: ')) data = line.slice('data: '.length);
+  }
+  if (data !== undefined) onMessage(type, data);
+}

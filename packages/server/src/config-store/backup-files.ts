@@ -1,0 +1,140 @@
+/**
+ * Backups of `config.db` as files: their names, what to advise when the store is missing or damaged, and putting one back. No
+ * SQLite here: `./ryokan up` and `./ryokan restore-config` use this before a node runs.
+ */
+
+import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { copyFile, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { syncFolder, writeFileAtomic } from '../host/files.ts';
+import type { DataPaths } from '../host/paths.ts';
+
+export interface ConfigBackup {
+  readonly path: string;
+  /** As in the file's name, UTC. */
+  readonly time: Date;
+  /** `daily`, or `upgrade`: made by the first start of another version. */
+  readonly reason: string;
+}
+
+const namePattern = /^config-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(\w+)\.db$/;
+
+export const backupName = (time: Date, reason: string): string =>
+  `config-${time.toISOString().replace(/[-:]|\.\d+/g, '')}-${reason}.db`;
+
+/** Newest first; none when there is no folder. */
+export function configBackups(folder: string): ConfigBackup[] {
+  return listFolder(folder)
+    .flatMap((name) => {
+      const [, year, month, day, hour, minute, second, reason = ''] = namePattern.exec(name) ?? [];
+      if (year === undefined) return [];
+      const time = new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
+      return [{ path: join(folder, name), time, reason }];
+    })
+    .sort((one, other) => other.time.getTime() - one.time.getTime());
+}
+
+/**
+ * Throws when a node that has run before lacks its `config.db`, or has something else in its place. Opening it would make an
+ * empty store: a new node without guests, users and passwords.
+ */
+export function demandConfigDb(paths: DataPaths): void {
+  const size = statSync(paths.configDb, { throwIfNoEntry: false })?.size;
+  if (size === undefined || size === 0)
+    return demandNew(
+      paths,
+      size === 0 ? msg('config.isEmpty')`is empty` : msg('config.isMissing')`is missing`,
+    );
+  if (!isSqliteFile(paths.configDb))
+    throw lostConfig(paths, msg('config.isNotSqlite')`${paths.configDb} is damaged: not a SQLite database`);
+}
+
+/** Throws when the store has nothing in it, as `what` says, and its node is not a new one. */
+export function demandNew(paths: DataPaths, what: AnyText): void {
+  const rest = otherState(paths);
+  if (rest !== undefined)
+    throw lostConfig(paths, msg('config.lostBut')`${paths.configDb} ${what}, but ${rest}`);
+}
+
+/** What shows that a node has run on this folder; undefined when nothing does. */
+function otherState(paths: DataPaths): AnyText | undefined {
+  if (configBackups(paths.configBackups).length > 0) return msg('config.hasBackups')`there are backups of it`;
+  if ((statSync(paths.nodeDb, { throwIfNoEntry: false })?.size ?? 0) > 0)
+    return msg('config.hasRun')`a node has already used this folder`;
+  const images = listFolder(join(paths.storage, 'images'));
+  return images.length > 0 ? msg('config.hasDisks')`there are disk images of guests` : undefined;
+}
+
+/** The error for a store that is lost, with the way back. */
+export function lostConfig(paths: DataPaths, what: AnyText, cause?: unknown): RyokanError {
+  const [newest] = configBackups(paths.configBackups);
+  const advice = newest
+    ? msg(
+        'config.newestBackup',
+      )`The newest backup is from ${timeText(newest.time)}; './ryokan restore-config --data ${paths.root}' restores it`
+    : msg(
+        'config.noBackup',
+      )`There is no backup in ${paths.configBackups}. Restore a copy of config.db from elsewhere, or choose another --data folder for a new node`;
+  return new RyokanError(
+    'failed',
+    msg('config.lost')`${what}. The node does not start, so that nothing is overwritten. ${advice}`,
+    {
+      context: { file: paths.configDb },
+      cause,
+    },
+  );
+}
+
+export const timeText = (time: Date): string => `${time.toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+
+/**
+ * Puts a backup in place of `config.db`. What was there stays beside it; returns its new path, undefined when there was none. Only
+ * while no node runs.
+ */
+export async function restoreConfig(paths: DataPaths, backup: string): Promise<string | undefined> {
+  if (!isSqliteFile(backup))
+    throw new RyokanError('parameter', msg('config.notBackup')`${backup} is not a backup of config.db`);
+  const fresh = `${paths.configDb}.restoring`;
+  await copyFile(backup, fresh);
+  const aside = `${paths.configDb}.replaced-${backupName(new Date(), 'x').slice(7, 23)}`;
+  let replaced: string | undefined;
+  // The write-ahead log first: with the wrong database it would be played back into it.
+  for (const ending of ['-wal', '-shm', '']) {
+    if (!statSync(`${paths.configDb}${ending}`, { throwIfNoEntry: false })) continue;
+    await rename(`${paths.configDb}${ending}`, `${aside}${ending}`);
+    replaced = aside;
+  }
+  await rename(fresh, paths.configDb);
+  await syncFolder(paths.root);
+  return replaced;
+}
+
+const clusterMark = (paths: DataPaths): string => join(paths.root, 'restored-cluster');
+
+/** The restored backup is to be the configuration of the whole cluster: cluster/restored-cluster.ts does that at the next start. */
+export const markForCluster = (paths: DataPaths): Promise<void> => writeFileAtomic(clusterMark(paths), '');
+export const isForCluster = (paths: DataPaths): boolean => existsSync(clusterMark(paths));
+export const removeClusterMark = (paths: DataPaths): Promise<void> => rm(clusterMark(paths), { force: true });
+
+const sqliteHeader = 'SQLite format 3\0';
+
+function isSqliteFile(path: string): boolean {
+  const file = openSync(path, 'r');
+  try {
+    const buffer = Buffer.alloc(sqliteHeader.length);
+    readSync(file, buffer, 0, buffer.length, 0);
+    return buffer.toString('latin1') === sqliteHeader;
+  } finally {
+    closeSync(file);
+  }
+}
+
+function listFolder(path: string): string[] {
+  try {
+    return readdirSync(path);
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,102 @@
+/** Makes the backups of `config.db`: once a day, and before another version of Ryokan opens it for the first time. */
+
+import { existsSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ensureDir, readTextIfPresent, writeFileAtomic } from '../host/files.ts';
+import type { Logger } from '../host/log.ts';
+import type { DataPaths } from '../host/paths.ts';
+import { openSqlite, sqliteCode } from '../host/sqlite.ts';
+import { backupName, configBackups, demandConfigDb, demandNew, lostConfig } from './backup-files.ts';
+
+/** Backups that are kept of each reason. */
+const kept: Readonly<Record<string, number>> = { daily: 14, upgrade: 6 };
+const day = 24 * 3600 * 1000;
+/** Between two looks whether a daily backup is due (ms). */
+const lookEvery = 3600 * 1000;
+
+/**
+ * Looks at the store before the daemon opens it: throws with advice when it is lost or damaged, and backs it up when another version
+ * than `build` has opened it last.
+ */
+export async function prepareConfigDb(paths: DataPaths, build: string, log: Logger): Promise<void> {
+  demandConfigDb(paths);
+  const isNew = !existsSync(paths.configDb);
+  if (!isNew) checkWhole(paths);
+  const mark = join(paths.configBackups, 'version');
+  if (readTextIfPresent(mark) === build) return;
+  try {
+    await ensureDir(paths.configBackups, { mode: 0o700 });
+    if (!isNew) await backUp(paths, 'upgrade');
+    await writeFileAtomic(mark, build, { mode: 0o600 });
+  } catch (err) {
+    // On a full disk people must still be able to get in.
+    log.error({ err }, 'the configuration could not be backed up before the upgrade');
+  }
+}
+
+/** Reads the whole file: damage inside it would otherwise show when somebody needs the damaged part. */
+function checkWhole(paths: DataPaths): void {
+  let verdict: string | undefined;
+  let tables = 0;
+  try {
+    const database = openSqlite(paths.configDb);
+    try {
+      verdict = database.prepare<[], [string]>('PRAGMA quick_check(1)').all()[0]?.[0];
+      tables = database.prepare<[], [number]>('SELECT count(*) FROM sqlite_schema').all()[0]?.[0] ?? 0;
+    } finally {
+      database.close();
+    }
+  } catch (error) {
+    // A lock or a missing right is no damage.
+    if (!isDamage(error)) throw error;
+    throw lostConfig(paths, msg('config.databaseIsDamaged')`${paths.configDb} is damaged`, error);
+  }
+  if (verdict !== 'ok')
+    throw lostConfig(
+      paths,
+      msg('config.damagedBecause')`${paths.configDb} is damaged (${verdict?.replace(/\s+/g, ' ') ?? ''})`,
+    );
+  // Copied without its write-ahead log, for one.
+  if (tables === 0) demandNew(paths, 'has no content');
+}
+
+const isDamage = (error: unknown): boolean => {
+  const code = sqliteCode(error instanceof RyokanError ? error.cause : error) ?? '';
+  return code.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB';
+};
+
+/** Makes a backup each day on which the node runs. Returns the function that ends it. */
+export function backUpDaily(paths: DataPaths, log: Logger): () => void {
+  const look = async () => {
+    const newest = configBackups(paths.configBackups)[0];
+    if (newest && Date.now() - newest.time.getTime() < day) return;
+    await backUp(paths, 'daily');
+  };
+  const lookNow = () =>
+    void look().catch((err: unknown) => log.error({ err }, 'the configuration could not be backed up'));
+  lookNow();
+  const timer = setInterval(lookNow, lookEvery);
+  return () => clearInterval(timer);
+}
+
+/** Copies the store as of one moment, while others read and write it, and removes the oldest backups of that reason. */
+export async function backUp(paths: DataPaths, reason: string): Promise<string> {
+  const folder = paths.configBackups;
+  await ensureDir(folder, { mode: 0o700 });
+  const path = join(folder, backupName(new Date(), reason));
+  const unfinished = `${path}.new`;
+  const database = openSqlite(paths.configDb);
+  try {
+    await database.backup(unfinished);
+    await rename(unfinished, path);
+  } finally {
+    database.close();
+    await rm(unfinished, { force: true });
+  }
+  const old = configBackups(folder).filter((one) => one.reason === reason);
+  for (const one of old.slice(kept[reason] ?? 1)) await rm(one.path, { force: true });
+  return path;
+}

@@ -1,0 +1,294 @@
+/**
+ * Commits to a cluster's configuration: transactions in etcd, which are done once this node's copy shows them.
+ *
+ * Keys: `<prefix>/doc/<path>` with the plain text, `<prefix>/history/<path>\0<slot>` with JSON (history.ts),
+ * `<prefix>/generation` (config-store/sqlite/replica.ts). A document's revision is etcd's `mod_revision` plus the generation's base.
+ */
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { KeyedQueue } from '../../util/keyed-queue.ts';
+import type { ReplicaState } from '../sqlite/replica.ts';
+import type { SqliteStore } from '../sqlite/store.ts';
+import {
+  type CommitOptions,
+  type Condition,
+  ConflictError,
+  type HistoryEntry,
+  type Write,
+} from '../store.ts';
+import { closedError } from '../transaction.ts';
+import { EtcdClient, EtcdError, type EtcdTls } from './client.ts';
+import { EtcdFollower, generationKey } from './follower.ts';
+import { decodeEntry, HistoryRings, type RingEnd } from './history.ts';
+import {
+  defaultLimits,
+  type EtcdLimits,
+  effectiveWrites,
+  type Failure,
+  type Outcome,
+  type Plan,
+  TransactionFormat,
+  tooLarge,
+} from './transaction.ts';
+import { grpcCode, type RangeResponse, type TransactionResponse } from './wire.ts';
+
+export interface EtcdOptions {
+  /** URLs of the members, the nearest first. */
+  readonly endpoints: readonly string[];
+  /** Starts all keys, for example `/ryokan`. */
+  readonly prefix: string;
+  readonly tls?: EtcdTls | undefined;
+  /** Milliseconds after which a commit without an answer rejects with 'unavailable'. Default 5000. */
+  readonly timeout?: number | undefined;
+  /** As etcd was started with, when that is not its default. */
+  readonly limits?: EtcdLimits | undefined;
+}
+
+/** Milliseconds after which a process that waits for its own change follows etcd itself: the daemon is down. */
+const daemonTime = 300;
+/** Milliseconds after which the watch that should have brought it is taken for hanging. */
+const watchTime = 1000;
+
+export class EtcdStore {
+  readonly follower: EtcdFollower;
+  readonly #copy: SqliteStore;
+  readonly #client: EtcdClient;
+  readonly #rings: HistoryRings;
+  readonly #format: TransactionFormat;
+  readonly #limits: EtcdLimits;
+  readonly #timeout: number;
+  /** Ends of rings by path, as this process's last writes left them. */
+  readonly #ends = new Map<string, RingEnd>();
+  readonly #queue = new KeyedQueue();
+  readonly #commits = new Set<Promise<number>>();
+  #closing: Promise<void> | undefined;
+
+  constructor(copy: SqliteStore, options: EtcdOptions) {
+    const { endpoints, prefix, tls, timeout = 5000, limits = defaultLimits } = options;
+    this.#copy = copy;
+    this.#client = new EtcdClient(endpoints, tls);
+    this.#timeout = timeout;
+    this.#limits = limits;
+    this.#rings = new HistoryRings(`${prefix}/history/`);
+    this.#format = new TransactionFormat(`${prefix}/doc/`, this.#rings, limits, generationKey(prefix));
+    this.follower = new EtcdFollower(this.#client, prefix, copy, timeout);
+  }
+
+  async commit(
+    conditions: readonly Condition[],
+    writes: readonly Write[],
+    options: CommitOptions = {},
+  ): Promise<number> {
+    const deadline = Date.now() + this.#timeout;
+    // Two of this process at one document would only make each other try again.
+    const paths = writes.map(({ path }) => path);
+    const commit = this.#queue.run(paths, () =>
+      this.#commit(conditions, writes, options.author ?? '', deadline),
+    );
+    this.#commits.add(commit);
+    try {
+      return await commit;
+    } finally {
+      this.#commits.delete(commit);
+    }
+  }
+
+  /** Waits until the copy has every change committed before the call. */
+  async catchUp(): Promise<void> {
+    let cause: unknown;
+    try {
+      const isCurrent = await this.follower.currencyCheck();
+      if (await this.#until(isCurrent, Date.now() + this.#timeout)) return;
+    } catch (error) {
+      cause = error;
+    }
+    throw new RyokanError(
+      'unavailable',
+      msg('task.notCaughtUp')`This node could not read the current cluster configuration. Check the quorum.`,
+      { cause },
+    );
+  }
+
+  /** The last changes as the cluster has them, also those from before this node joined. */
+  async history(path: string, limit: number): Promise<HistoryEntry[]> {
+    const request = this.#rings.newest(path, limit);
+    const { base } = this.#state();
+    try {
+      const answer = await this.#client.request<RangeResponse>(
+        '/v3/kv/range',
+        request,
+        Date.now() + this.#timeout,
+      );
+      return (answer.kvs ?? [])
+        .map(decodeEntry)
+        .map(({ revision, time, author, text }) => ({ revision: base + revision, time, author, text }));
+    } catch (error) {
+      throw this.#error(error);
+    }
+  }
+
+  /** Another one takes its place: commits that have begun come to their end here. */
+  async retire(): Promise<void> {
+    await this.follower.close();
+    await Promise.allSettled(this.#commits);
+    await this.close();
+  }
+
+  close(): Promise<void> {
+    this.#client.close();
+    this.#closing ??= this.follower.close();
+    return this.#closing;
+  }
+
+  #state(): ReplicaState {
+    const state = this.#copy.replica.state();
+    if (!state) throw closedError();
+    return state;
+  }
+
+  /** etcd's revision of a document as the copy has it; 0 when it is not there. */
+  #known(path: string): number {
+    const revision = this.#copy.get(path)?.revision ?? 0;
+    return revision === 0 ? 0 : revision - this.#state().base;
+  }
+
+  async #commit(
+    conditions: readonly Condition[],
+    writes: readonly Write[],
+    author: string,
+    deadline: number,
+  ): Promise<number> {
+    const id = randomBytes(9).toString('base64url');
+    try {
+      for (;;) {
+        const { generation, base } = this.#state();
+        const expected = conditions.map(({ path, revision }) => ({
+          path,
+          revision: revision && revision - base,
+        }));
+        const past = expected.find(({ revision }) => revision < 0);
+        if (past) throw new ConflictError(past.path);
+        const plan = await this.#plan(
+          { id, author, time: Date.now(), conditions: expected, generation },
+          writes,
+          deadline,
+        );
+        const outcome = await this.#transact(plan, deadline);
+        if (outcome.kind === 'done') return base + (await this.#done(plan, outcome.revision, deadline));
+        await this.#caughtUp(outcome, deadline);
+        if (outcome.conflict !== undefined) throw new ConflictError(outcome.conflict);
+      }
+    } catch (error) {
+      throw this.#error(error);
+    }
+  }
+
+  /** Finds out what the transaction rests on besides its conditions. */
+  async #plan(base: Omit<Plan, 'writes'>, writes: readonly Write[], deadline: number): Promise<Plan> {
+    const conditioned = new Map(base.conditions.map(({ path, revision }) => [path, revision]));
+    const known = writes.map(({ path }) => conditioned.get(path) ?? this.#known(path));
+    const ends = await this.#ringEnds(writes, known, deadline);
+    const planned = writes.map((write, index) => ({
+      ...write,
+      known: known[index] ?? 0,
+      ring: ends.get(write.path) ?? this.#rings.end(write.path, undefined),
+    }));
+    return { ...base, writes: planned };
+  }
+
+  /** The ends of the written documents' rings; asks etcd for those that this process was not the last to write. */
+  async #ringEnds(
+    writes: readonly Write[],
+    known: readonly number[],
+    deadline: number,
+  ): Promise<Map<string, RingEnd>> {
+    const ends = new Map<string, RingEnd>();
+    const unknown: string[] = [];
+    for (const [index, { path, text }] of writes.entries()) {
+      const end = this.#ends.get(path);
+      if (end && end.revision === known[index]) ends.set(path, end);
+      else if (known[index] !== 0 || text !== null) unknown.push(path);
+    }
+    if (unknown.length === 0 || unknown.length > this.#limits.operations) return ends;
+    const ranges = unknown.map((path) => ({
+      request_range: { ...this.#rings.newest(path, 1), keys_only: true },
+    }));
+    const answer = await this.#client.request<TransactionResponse>(
+      '/v3/kv/txn',
+      { compare: [], success: ranges, failure: [] },
+      deadline,
+    );
+    for (const [index, path] of unknown.entries())
+      ends.set(path, this.#rings.end(path, answer.responses?.[index]?.response_range?.kvs?.[0]));
+    return ends;
+  }
+
+  async #transact(plan: Plan, deadline: number): Promise<Outcome> {
+    const request = this.#format.request(plan);
+    const answer = await this.#client.request<TransactionResponse>('/v3/kv/txn', request, deadline);
+    return this.#format.outcome(plan, answer);
+  }
+
+  /** Waits until this process reads what it wrote. */
+  async #done(plan: Plan, revision: number, deadline: number): Promise<number> {
+    const effective = effectiveWrites(plan);
+    if (effective.length === 0) return revision;
+    for (const { path, ring } of effective) this.#ends.set(path, { slot: this.#rings.next(ring), revision });
+    if (await this.#until(() => this.#state().applied >= revision, deadline)) return revision;
+    throw new RyokanError(
+      'unavailable',
+      msg(
+        'cluster.notYetVisible',
+      )`The change was saved (revision ${revision}), but did not reach this node within ${this.#timeout} ms. The node shows the previous state until its connection to etcd is restored.`,
+      { context: { revision } },
+    );
+  }
+
+  /** Waits until the copy shows what the transaction failed on: the next try would fail on the same again. */
+  async #caughtUp({ found, at }: Failure, deadline: number): Promise<void> {
+    const shown = ([path, revision]: [string, number]): boolean => {
+      if (revision > 0) return this.#state().applied >= revision;
+      const here = this.#known(path);
+      return here === 0 || here > at;
+    };
+    const isShown = () => [...found].every(shown);
+    // The generation has changed, and the copy is about to be made anew.
+    if (isShown()) await sleep(10);
+    else await this.#until(isShown, deadline);
+  }
+
+  /** True as soon as `test` holds for the copy, false at `deadline`. */
+  async #until(test: () => boolean, deadline: number): Promise<boolean> {
+    const begun = Date.now();
+    for (let wait = 1; !test(); ) {
+      const now = Date.now();
+      // Most changes arrive within some milliseconds, and callers wait for each of them.
+      if (now - begun > 15) wait = Math.min(wait * 1.5, 20);
+      if (this.#closing || now >= deadline) return false;
+      if (now - begun >= daemonTime) this.follower.begin();
+      if (now - begun >= watchTime) this.follower.renew();
+      await sleep(wait);
+    }
+    // Watches hear of a change before its commit resolves.
+    this.#copy.deliver();
+    return true;
+  }
+
+  #error(error: unknown): unknown {
+    return this.#closing ? closedError() : storeError(error, this.#limits);
+  }
+}
+
+function storeError(error: unknown, limits: EtcdLimits): unknown {
+  if (!(error instanceof EtcdError)) return error;
+  if (error.code === grpcCode.invalidArgument && /too large/.test(error.message))
+    return tooLarge(undefined, limits.bytes);
+  const full = /space exceeded/.test(error.message);
+  return new RyokanError(
+    full ? 'no-space' : 'failed',
+    msg('cluster.etcdRefused')`etcd rejected the request: ${error.message}`,
+    { cause: error },
+  );
+}

@@ -1,0 +1,79 @@
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { connect, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { AccessControl } from '../access/access-control.ts';
+import { ConsoleSessions, type ConsoleTarget } from './sessions.ts';
+
+const user = 'root@pam';
+const ticket = 'ticket';
+const caller = { user, isStillValid: () => true, can: () => true };
+
+let folder: string;
+let consoles: ConsoleSessions;
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-consoles-'));
+  const access = { consoleTicket: () => ticket, checkConsoleTicket: () => true };
+  consoles = new ConsoleSessions(access as unknown as AccessControl);
+  await consoles.listen(join(folder, 'relay'));
+});
+afterEach(async () => {
+  consoles.close();
+  await rm(folder, { recursive: true });
+});
+
+/** A client that has shown its token; `ended` resolves with the end of the console. */
+async function opened(target: ConsoleTarget): Promise<{ client: Socket; ended: Promise<void> }> {
+  let end = () => {};
+  const ended = new Promise<void>((resolve) => {
+    end = resolve;
+  });
+  const { port } = consoles.create(caller, '/vms/100', target, end);
+  const token = consoles.admit(caller, '/vms/100', port, ticket);
+  const client = connect(join(folder, 'relay'));
+  client.on('error', () => {});
+  client.write(`${token}\n${target.terminal ? `${user}:${ticket}\n` : ''}`);
+  return { client, ended };
+}
+
+test.each([true, false])(
+  'a console whose client leaves while it is being opened ends (terminal: %s)',
+  async (terminal) => {
+    const far = new PassThrough();
+    let begin = () => {};
+    const begun = new Promise<void>((resolve) => {
+      begin = resolve;
+    });
+    let socketClosed: Promise<unknown> = Promise.resolve();
+    const { client, ended } = await opened({
+      terminal,
+      open: async (session) => {
+        if (session.socket) socketClosed = once(session.socket, 'close');
+        session.socket?.resume();
+        begin();
+        await socketClosed;
+        return far;
+      },
+    });
+    await begun;
+    client.destroy();
+    await ended;
+    expect(far.destroyed).toBe(true);
+  },
+);
+
+test('a console whose far end is gone as soon as it is there ends', async () => {
+  const { client, ended } = await opened({
+    terminal: false,
+    open: async () => {
+      const far = new PassThrough();
+      far.destroy();
+      await once(far, 'close');
+      return far;
+    },
+  });
+  await Promise.all([ended, once(client.resume(), 'close')]);
+});

@@ -1,0 +1,18 @@
+import { allMethods } from '@ryokan/api/method.ts';
+import '@ryokan/api/methods/index.ts';
+import { expect, it } from 'vitest';
+import { HandlerTable } from '../api/handler-table.ts';
+import type { Services } from '../guests/core/services.ts';
+import { sharedHandlers } from './composition.ts';
+
+/** Whatever is asked of it while handlers are registered. */
+const anything: object = new Proxy(() => anything, { get: () => anything });
+
+it('gives workers a handler for each task', () => {
+  const table = new HandlerTable();
+  sharedHandlers(table, anything as Services);
+  const tasks = allMethods().filter((method) => method.task !== undefined);
+  expect(tasks.length).toBeGreaterThan(50);
+  const missing = tasks.filter(({ id }) => table.get(id)?.kind !== 'task').map(({ id }) => id);
+  expect(missing).toEqual([]);
+});

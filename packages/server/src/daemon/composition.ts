@@ -1,0 +1,172 @@
+/** Builds the services and the handler table, the same way for the daemon and for a worker. */
+import { join } from 'node:path';
+import type { AnyText } from '@ryokan/api/text.ts';
+import { createAccessService } from '../access/access-service.ts';
+import { HandlerTable } from '../api/handler-table.ts';
+import { accessHandlers } from '../api/handlers/access/access.ts';
+import { backupHandlers } from '../api/handlers/backup/backup.ts';
+import { restorePartHandlers } from '../api/handlers/backup/restore-parts.ts';
+import { clusterTaskHandlers } from '../api/handlers/cluster/cluster-change.ts';
+import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
+import { haRequestHandlers } from '../api/handlers/ha/ha-requests.ts';
+import { lxcCopyHandlers } from '../api/handlers/lxc/lxc-copy.ts';
+import { lxcSnapshotHandlers } from '../api/handlers/lxc/lxc-snapshots.ts';
+import { lxcTaskHandlers } from '../api/handlers/lxc/lxc-tasks.ts';
+import { lxcVolumeHandlers } from '../api/handlers/lxc/lxc-volumes.ts';
+import { lxcMigrationHandlers } from '../api/handlers/migration/lxc-migration.ts';
+import { qemuMigrationHandlers } from '../api/handlers/migration/qemu-migration.ts';
+import { remoteMigrationTaskHandlers } from '../api/handlers/migration/remote-migration.ts';
+import { replicationTaskHandlers } from '../api/handlers/migration/replication.ts';
+import { nodeTaskHandlers } from '../api/handlers/node/node-tasks.ts';
+import { qemuCopyHandlers } from '../api/handlers/qemu/qemu-copy.ts';
+import { qemuSnapshotHandlers } from '../api/handlers/qemu/qemu-snapshots.ts';
+import { qemuTaskHandlers } from '../api/handlers/qemu/qemu-tasks.ts';
+import { diskHandlers } from '../api/handlers/storage/disks.ts';
+import { storageHandlers } from '../api/handlers/storage/storage.ts';
+import { storageStreamHandlers } from '../api/handlers/storage/storage-streams.ts';
+import { templateHandlers } from '../api/handlers/storage/templates.ts';
+import { backupUndos } from '../backup/backup-undos.ts';
+import { Membership } from '../cluster/membership.ts';
+import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
+import { quorumLoss } from '../cluster/quorum.ts';
+import { openConfigStore } from '../config-store/config-store.ts';
+import { rehearsable } from '../config-store/dry-run.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { copyUndos } from '../guests/core/copy/copy-undos.ts';
+import { templateUndos } from '../guests/core/copy/template.ts';
+import { removalUndos } from '../guests/core/removal.ts';
+import type { Services } from '../guests/core/services.ts';
+import { guestUndos } from '../guests/guest-undos.ts';
+import { mirrorUndos } from '../guests/qemu/copy/copy-undos.ts';
+import { createLogger, type Logger } from '../host/log.ts';
+import { type NodeSettings, readSettings } from '../host/node-settings.ts';
+import { type DataPaths, dataPaths } from '../host/paths.ts';
+import { useReserve } from '../host/space-reserve.ts';
+import { reportUnexpected } from '../host/unexpected-errors.ts';
+import { migrationUndos } from '../migration/undos.ts';
+import { networkUndos } from '../network/nat-bridge.ts';
+import { joinUndos } from '../node/join/join-task.ts';
+import { diskUndos } from '../storage/disks/prepare.ts';
+import { loadExternalDrivers } from '../storage/external-drivers.ts';
+import { createStorageManager } from '../storage/storage-manager.ts';
+import { storageUndos } from '../storage/uploads/undos.ts';
+import { ClusterLog } from '../tasks/cluster-log.ts';
+import { NodeDb } from '../tasks/node-db.ts';
+import { NodeLocks } from '../tasks/node-locks.ts';
+import type { Tasks } from '../tasks/tasks.ts';
+import { UndoTable } from '../tasks/undo.ts';
+
+export interface Core {
+  readonly services: Services;
+  readonly table: HandlerTable;
+  readonly undos: UndoTable;
+  readonly db: NodeDb;
+}
+
+export interface TaskParts {
+  readonly db: NodeDb;
+  readonly clusterLog: ClusterLog;
+  readonly undos: UndoTable;
+  readonly paths: DataPaths;
+  readonly settings: NodeSettings;
+  readonly log: Logger;
+}
+
+export interface CoreOptions {
+  readonly dataDir: string;
+  /** Name in the log: daemon or worker. */
+  readonly role: string;
+  /** Owner of locks taken by this process. */
+  readonly lockOwner: () => string;
+  /** Writes a line to the log of the task that this process runs. */
+  readonly tellTask?: (line: AnyText) => void;
+  /** Runs before anything reads the store: the daemon makes users and keys here. */
+  readonly prepare?: (store: ConfigStore, paths: DataPaths) => Promise<unknown>;
+  readonly tasks: (parts: TaskParts) => Tasks;
+  /** Keeps the list of sessions: one process of a node does. */
+  readonly listsSessions?: true;
+}
+
+export async function createCore(options: CoreOptions): Promise<Core> {
+  const paths = dataPaths(options.dataDir);
+  const settings = readSettings(paths);
+  const log = createLogger(options.role);
+  reportUnexpected((err, where) => log.error({ err, where }, 'unexpected error'));
+  useReserve(paths.reserve);
+  const engine = openConfigStore(paths.configDb, {
+    follows: options.role === 'daemon',
+    tls: () => clusterTls(paths),
+    refusal: () => quorumLoss(paths),
+  });
+  const store = rehearsable(engine);
+  const membership = new Membership({ store: engine, paths, settings, log });
+  await options.prepare?.(store, paths);
+  const db = new NodeDb(paths.nodeDb);
+  const clusterLog = new ClusterLog(db);
+  const undos = new UndoTable(engine);
+  const locks = new NodeLocks(db, options.lockOwner);
+  const access = createAccessService({
+    store,
+    paths,
+    log,
+    sessionFile: options.listsSessions ? paths.sessionsDb : undefined,
+  });
+  await loadExternalDrivers(join(paths.root, 'drivers'), settings.storageDrivers ?? [], log);
+  const storage = createStorageManager({
+    ...{ store, paths, node: settings.node, log },
+    tellTask: options.tellTask,
+  });
+  const tasks = options.tasks({ db, clusterLog, undos, paths, settings, log });
+  const services: Services = {
+    settings,
+    paths,
+    store,
+    membership,
+    access,
+    storage,
+    tasks,
+    locks,
+    clusterLog,
+    log,
+  };
+  guestUndos(undos, services);
+  joinUndos(undos, services);
+  copyUndos(undos, services);
+  removalUndos(undos, services);
+  templateUndos(undos, services);
+  mirrorUndos(undos, services);
+  migrationUndos(undos, services);
+  networkUndos(undos, services);
+  storageUndos(undos, paths.spool);
+  diskUndos(undos);
+  backupUndos(undos, services);
+  const table = new HandlerTable();
+  sharedHandlers(table, services);
+  return { services, table, undos, db };
+}
+
+/** Handlers that daemon and workers have; those of the daemon alone: api/handlers/index.ts. */
+export function sharedHandlers(table: HandlerTable, services: Services): void {
+  clusterTaskHandlers(table, services);
+  accessHandlers(table, services);
+  storageHandlers(table, services);
+  storageStreamHandlers(table, services);
+  diskHandlers(table, services);
+  templateHandlers(table, services);
+  qemuTaskHandlers(table, services);
+  qemuCopyHandlers(table, services);
+  qemuMigrationHandlers(table, services);
+  qemuSnapshotHandlers(table, services);
+  lxcTaskHandlers(table, services);
+  lxcCopyHandlers(table, services);
+  lxcMigrationHandlers(table, services);
+  replicationTaskHandlers(table, services);
+  remoteMigrationTaskHandlers(table, services);
+  lxcSnapshotHandlers(table, services);
+  lxcVolumeHandlers(table, services);
+  nodeTaskHandlers(table, services);
+  backupHandlers(table, services);
+  restorePartHandlers(table, services);
+  haRequestHandlers(table, services);
+  bulkActionHandlers(table, services);
+}

@@ -1,0 +1,66 @@
+/** Starts the process that shows the configuration as files (bin/config-files.ts), and again should it end. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { messageOf } from '@ryokan/api/errors.ts';
+import type { Logger } from '../host/log.ts';
+import { readMounts } from '../host/mount-table.ts';
+import { run } from '../host/process/exec.ts';
+import { recordUnexpected } from '../host/unexpected-errors.ts';
+
+export interface ConfigFilesOptions {
+  readonly program: string;
+  readonly data: string;
+  /** Where the tree appears; undefined: nowhere. */
+  readonly folder: string | undefined;
+  readonly log: Logger;
+}
+
+/** Pause before it is started again (ms). */
+const restartDelay = 5000;
+
+/** Returns what ends it. */
+export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptions): () => void {
+  if (folder === undefined) return () => {};
+  let child: ChildProcess | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  let isOver = false;
+  const start = async () => {
+    const obstacle = await makeReady(folder);
+    if (isOver) return;
+    if (obstacle !== undefined)
+      return log.warn({ folder, reason: obstacle }, 'the configuration is not shown as files');
+    // The end of its standard input tells it that this process has gone.
+    child = spawn(process.execPath, ['--max-semi-space-size=2', program, data, folder], {
+      stdio: ['pipe', 'ignore', 'pipe'],
+      cwd: '/',
+    });
+    child.stdin?.on('error', () => {});
+    if (child.stderr) createInterface(child.stderr).on('line', (line) => log.warn({ line }, 'config files'));
+    child.once('error', (err) => log.error({ err }, 'the configuration is not shown as files'));
+    child.once('exit', () => {
+      timer = setTimeout(begin, restartDelay);
+    });
+  };
+  const begin = () => void start().catch((error: unknown) => recordUnexpected(error, 'the config files'));
+  begin();
+  return () => {
+    isOver = true;
+    clearTimeout(timer);
+    child?.removeAllListeners('exit');
+    child?.stdin?.end();
+  };
+}
+
+/** Why the folder cannot be used. What an earlier process has left there is unmounted: nobody answers for it. */
+async function makeReady(folder: string): Promise<string | undefined> {
+  if (!existsSync('/dev/fuse')) return 'this machine has no /dev/fuse';
+  const left = (await readMounts()).filter(({ point, source }) => point === folder && source === 'ryokan');
+  for (const { point } of left) await run('umount', ['-l', point]);
+  try {
+    mkdirSync(folder, { recursive: true });
+    return readdirSync(folder).length === 0 ? undefined : 'the folder is not empty';
+  } catch (error) {
+    return messageOf(error);
+  }
+}

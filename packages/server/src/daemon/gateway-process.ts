@@ -1,0 +1,162 @@
+/** Starts the gateway without rights, and again should it crash. */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { NodeCertificate } from '../cluster/pki/node-certificate.ts';
+import type { GatewayChange, GatewaySettings, GatewayWord } from '../gateway/settings.ts';
+import type { Logger } from '../host/log.ts';
+import { type NodeSettings, nodeAddress, urlHost } from '../host/node-settings.ts';
+import type { DataPaths } from '../host/paths.ts';
+import { returnsMemory } from '../host/process/heap-tuning.ts';
+import { gatewayUser, requireUser } from '../host/process/users.ts';
+import { recordUnexpected } from '../host/unexpected-errors.ts';
+import type { GatewayFiles } from './gateway-files.ts';
+
+export interface GatewayOptions {
+  readonly settings: NodeSettings;
+  readonly paths: DataPaths;
+  readonly certificate: NodeCertificate;
+  readonly files: GatewayFiles;
+  /** What holds at present; asked at each start. */
+  readonly change: () => GatewayChange;
+  /** Removes what a crashed gateway has left. */
+  readonly cleanUp: () => Promise<void>;
+  readonly log: Logger;
+}
+
+export interface GatewayProcess {
+  readonly url: string;
+  /** Tells the gateway what holds now. */
+  update(): void;
+  stop(): Promise<void>;
+}
+
+/** Pause before a crashed gateway is started again (ms). */
+const restartDelay = 500;
+
+export async function startGateway(options: GatewayOptions): Promise<GatewayProcess> {
+  let stopped = false;
+  let child = await launch(options);
+  const follow = () => {
+    child.once('exit', (code, signal) => {
+      if (stopped) return;
+      options.log.error({ code, signal }, 'the gateway ended; starting it again');
+      setTimeout(() => void relaunch(), restartDelay);
+    });
+  };
+  const relaunch = async () => {
+    if (stopped) return;
+    try {
+      await options.cleanUp();
+      child = await launch(options);
+      follow();
+    } catch (error) {
+      options.log.error({ err: error }, 'the gateway could not be started');
+      setTimeout(() => void relaunch(), restartDelay * 10);
+    }
+  };
+  follow();
+  return {
+    url: `https://${urlHost(nodeAddress(options.settings))}:${options.settings.port}/`,
+    update: () => tell(child, options.change()),
+    stop: () =>
+      new Promise((resolve) => {
+        stopped = true;
+        if (child.exitCode !== null || child.signalCode !== null) return resolve();
+        child.once('exit', () => resolve());
+        child.kill('SIGTERM');
+      }),
+  };
+}
+
+/** Its own user and group, no others, no capabilities, and no way to any by a setuid program. */
+const withoutRights = ({ uid, gid }: { readonly uid: number; readonly gid: number }): string[] => [
+  ...['--reuid', String(uid), '--regid', String(gid), '--clear-groups'],
+  ...['--inh-caps=-all', '--bounding-set=-all', '--no-new-privs'],
+];
+
+function launch(options: GatewayOptions): Promise<ChildProcess> {
+  const { settings, paths, certificate } = options;
+  const user = requireUser(gatewayUser);
+  const program = [process.execPath, '--max-semi-space-size=8', options.files.program];
+  const child = spawn('/usr/bin/setpriv', [...withoutRights(user), '--', ...program], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+    cwd: '/',
+    env: { ...returnsMemory, NODE_ENV: 'production', LANG: 'C.UTF-8' },
+  });
+  const input: GatewaySettings = {
+    node: settings.node,
+    listen: settings.listen,
+    port: settings.port,
+    cert: certificate.cert,
+    key: certificate.key,
+    socket: paths.gatewaySocket,
+    relaySocket: join(paths.run, 'relay.sock'),
+    spool: paths.spool,
+    webRoot: options.files.webRoot,
+    ...options.change(),
+  };
+  child.stdin?.on('error', () => {});
+  tell(child, input);
+  return new Promise((resolve, reject) => {
+    child.once('error', reject);
+    child.once('exit', (code) =>
+      reject(
+        new RyokanError('failed', msg('node.gatewayEnded')`the gateway exited with code ${String(code)}`),
+      ),
+    );
+    if (!child.stdout) return;
+    createInterface(child.stdout).on('line', (line) => {
+      const word = readWord(line);
+      if (word.unexpected)
+        recordUnexpected(gatewayError(word.unexpected), `gateway: ${word.unexpected.where}`);
+      else if (word.listening) {
+        child.removeAllListeners('exit');
+        resolve(child);
+      } else reject(listenError(settings, word.error ?? 'the gateway says nothing that can be read'));
+    });
+  });
+}
+
+const tell = (child: ChildProcess, line: GatewaySettings | GatewayChange): void =>
+  void child.stdin?.write(`${JSON.stringify(line)}\n`);
+
+function readWord(line: string): GatewayWord {
+  try {
+    return JSON.parse(line) as GatewayWord;
+  } catch {
+    return {};
+  }
+}
+
+/** The error as it was in the gateway, with the stack from there. */
+function gatewayError({ message, stack }: NonNullable<GatewayWord['unexpected']>): Error {
+  return Object.assign(new Error(message), { stack: stack ?? message });
+}
+
+function listenError(settings: NodeSettings, code: string): RyokanError {
+  const at = `${settings.listen}:${settings.port}`;
+  if (code === 'EADDRINUSE')
+    return new RyokanError(
+      'state',
+      msg('node.portInUse')`port ${at} is in use by another program; choose another one with --port`,
+    );
+  if (code === 'EACCES')
+    return new RyokanError(
+      'state',
+      msg(
+        'node.portNeedsRoot',
+      )`port ${at} requires root privileges, which the gateway does not have; choose a port from 1024 on with --port`,
+    );
+  if (code === 'EADDRNOTAVAIL')
+    return new RyokanError(
+      'state',
+      msg(
+        'node.noSuchAddress',
+      )`this machine does not have the address ${settings.listen}; choose another one with --listen`,
+    );
+  return new RyokanError('state', msg('node.cannotListen')`cannot listen on ${at}: ${code}`);
+}

@@ -1,0 +1,177 @@
+/** What the daemon knows of the node at every moment: guests, their processes, measurements, the rows of lists. */
+import { availableParallelism } from 'node:os';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
+import { readUserConfig, userCfg } from '../access/access-documents.ts';
+import { nodeOption } from '../config-store/documents/datacenter-options.ts';
+import { AllGuests } from '../guests/core/running-guests.ts';
+import type { Services } from '../guests/core/services.ts';
+import { GuestAddresses, type InterfaceAddresses } from '../guests/guest-addresses.ts';
+import { GuestIndex } from '../guests/guest-index.ts';
+import { containerInterfaces } from '../guests/lxc/interfaces.ts';
+import { LxcMonitor } from '../guests/lxc/monitor.ts';
+import { withGuestAgent } from '../guests/qemu/agent/agent.ts';
+import { Balancer } from '../guests/qemu/balloon/balancer.ts';
+import { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
+import { memoryInfo } from '../host/process/procfs.ts';
+import { MetricsArchive } from '../metrics/archive.ts';
+import { Sampler, sampleSeconds } from '../metrics/sampler.ts';
+import type { EventHub } from '../status/events.ts';
+import { ResourceTable } from '../status/resources.ts';
+
+/** What asks guests or runs commands happens every ten seconds. */
+const samplesPerRound = 10 / sampleSeconds;
+
+export interface LiveState {
+  readonly guests: GuestIndex;
+  readonly monitor: QemuMonitor;
+  readonly containers: LxcMonitor;
+  readonly sampler: Sampler;
+  readonly resources: ResourceTable;
+  readonly balancer: Balancer;
+  /** Finds running guests and begins to measure. */
+  open(): Promise<void>;
+  close(): void;
+}
+
+/** The parts know of each other: a change of a guest changes its row, a row shows measurements of the guest. */
+export function createLiveState(services: Services, events: EventHub): LiveState {
+  const { settings, store, log } = services;
+  const cpuCount = availableParallelism();
+  const resources = new ResourceTable({
+    node: settings.node,
+    cpuCount,
+    guests: () => guests,
+    monitor: () => all,
+    sampler: () => sampler,
+    address: (vmid) => addresses.get(vmid),
+    events,
+  });
+  const changed = (vmid: number) => {
+    sampler.measureNew(vmid);
+    resources.updateGuest(vmid);
+  };
+  const monitor = new QemuMonitor(services, changed);
+  const containers = new LxcMonitor(services, changed, (vmid) =>
+    services.tasks.start(lxcStart, { node: settings.node, vmid }, 'root@pam'),
+  );
+  const all = new AllGuests([monitor, containers]);
+  const guests = new GuestIndex(store, (vmid, summary, path) => {
+    resources.updateGuest(vmid);
+    if (!summary) sampler.forget(vmid);
+    if (!events.active) return;
+    events.publish({
+      type: 'config',
+      dataFor: (call) => (call.can(`/vms/${vmid}`, ['VM.Audit']) ? { path } : undefined),
+    });
+  });
+  const balancer = new Balancer({
+    monitor,
+    guest: (vmid) => guests.get(vmid),
+    host: () => {
+      const { total, available } = memoryInfo();
+      return { total, used: total - available };
+    },
+    target: () => Number(nodeOption(store, settings.node, 'ballooning-target') ?? 80) / 100,
+    log,
+    onFigures: (vmid) => resources.updateGuest(vmid),
+  });
+  const addresses = new GuestAddresses(
+    () => all,
+    (vmid) => {
+      const guest = guests.get(vmid);
+      if (guest?.type === 'lxc') return containerInterfaces(services.paths, vmid);
+      return guest?.agent ? agentInterfaces(services, monitor, vmid) : undefined;
+    },
+    (vmid) => resources.updateGuest(vmid),
+  );
+  // QEMU itself needs memory beside that of its guest, which is no use of the guest's.
+  const sampler = new Sampler(
+    all,
+    cpuCount,
+    (vmid, resident) => balancer.usedMemory(vmid) ?? Math.min(resident, guests.get(vmid)?.maxmem ?? resident),
+    new MetricsArchive(services.paths.metricsDb),
+  );
+  const refreshStorages = storageRefresher(services, resources, sampler);
+  const refreshPools = () => resources.setPools(readUserConfig(store).pools);
+  const stopPools = store.watch(userCfg, refreshPools);
+  return {
+    guests,
+    monitor,
+    containers,
+    sampler,
+    resources,
+    balancer,
+    async open() {
+      await monitor.open();
+      await containers.open();
+      resources.updateNode();
+      refreshPools();
+      resources.updateAllGuests();
+      await refreshStorages();
+      let samples = 0;
+      const onSample = () => {
+        resources.updateMeasured();
+        if (samples++ % samplesPerRound > 0) return;
+        void balancer.round();
+        if (events.active) void addresses.round();
+        void refreshStorages();
+      };
+      // Out of file descriptors, for one: the next round may work again.
+      sampler.start(onSample, (error) => log.warn({ err: error }, 'measuring failed'));
+    },
+    close() {
+      sampler.stop();
+      stopPools();
+      monitor.close();
+      containers.close();
+    },
+  };
+}
+
+/** Does not wait for an agent that others use: the next round asks again. */
+function agentInterfaces(
+  services: Services,
+  monitor: QemuMonitor,
+  vmid: number,
+): Promise<readonly InterfaceAddresses[]> {
+  return withGuestAgent(
+    services,
+    vmid,
+    (agent) =>
+      agent.call<readonly InterfaceAddresses[]>('guest-network-get-interfaces', {}, { timeout: 2_000 }),
+    { patience: 100, qmp: () => monitor.connection(vmid) },
+  );
+}
+
+function storageRefresher(
+  services: Services,
+  resources: ResourceTable,
+  sampler: Sampler,
+): () => Promise<void> {
+  let running = false;
+  return async () => {
+    // A hanging network storage must not pile up questions.
+    if (running) return;
+    running = true;
+    try {
+      const names = services.storage.configs().map((config) => config.storage);
+      const found = await Promise.all(
+        names.map((name) => services.storage.summary(name).catch(() => undefined)),
+      );
+      const known = found.filter((one) => one !== undefined);
+      resources.setStorages(known);
+      const time = Math.floor(Date.now() / 1000);
+      for (const { config, active, total, used, metadata } of known)
+        if (active)
+          sampler.storage(config.storage).add(time, {
+            ...{ total, used },
+            ...(metadata === undefined ? {} : { metadata }),
+          });
+    } catch (error) {
+      services.log.warn({ reason: messageOf(error) }, 'storages could not be measured');
+    } finally {
+      running = false;
+    }
+  };
+}

@@ -1,0 +1,101 @@
+/** How copies of disks are taken back when their task fails or dies; see tasks/undo.ts. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { textArg, type UndoArgs, type UndoContext, type UndoTable } from '../../../tasks/undo.ts';
+import { kindOf } from '../../guest-kinds.ts';
+import type { GuestKind } from '../guest-kind.ts';
+import type { GuestServices } from '../guest-services.ts';
+import { readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import { volumeExists } from '../owned-volumes.ts';
+import { removeUnusedVolume } from '../undo-volume.ts';
+import { baseVolumeOf } from './base-volume.ts';
+import { forgetGoneUndo, settleBaseUndo, settleCopyUndo, settleRenameUndo } from './undo-names.ts';
+import { dropVolume, replaceVolume } from './volume-switch.ts';
+
+/** How long an undo waits for the guest's lock (ms): another task may have been faster. */
+const lockPatience = 60_000;
+
+/** Runs an undo while no task works on the guest. */
+export function whileUndisturbed(
+  services: GuestServices,
+  vmid: number,
+  work: (kind: GuestKind) => Promise<void>,
+): Promise<void> {
+  const kind = kindOf(services, vmid);
+  return services.locks.with(`${kind.type}-${vmid}`, () => work(kind), { timeout: lockPatience });
+}
+
+export function copyUndos(undos: UndoTable, services: GuestServices): void {
+  const on = (
+    name: string,
+    settle: (kind: GuestKind, vmid: number, args: UndoArgs, context: UndoContext) => Promise<void>,
+  ) =>
+    undos.on(name, (args, context) => {
+      const vmid = Number(args.vmid);
+      return whileUndisturbed(services, vmid, (kind) => settle(kind, vmid, args, context));
+    });
+  on(settleCopyUndo, (_kind, _vmid, args, context) =>
+    removeUnusedVolume(services, textArg(args, 'volid'), context),
+  );
+  on(settleBaseUndo, (kind, vmid, args) => settleBase(services, kind, vmid, textArg(args, 'volid')));
+  on(forgetGoneUndo, (kind, vmid, args) => forgetGone(services, kind, vmid, textArg(args, 'volid')));
+  on(settleRenameUndo, (kind, vmid, args, context) => settleRename(services, kind, vmid, args, context));
+}
+
+async function settleBase(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  volid: string,
+): Promise<void> {
+  const guest = tryReadGuest(services, kind, vmid);
+  const base = baseVolumeOf(volid);
+  if (!guest || !(await volumeExists(services, base))) return;
+  // For a moment the image has both names.
+  if (await volumeExists(services, volid)) await services.storage.makeBase(volid);
+  await writeGuest(services.store, guest, replaceVolume(kind, guest.file, volid, base), 'undo');
+}
+
+async function forgetGone(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  volid: string,
+): Promise<void> {
+  const guest = tryReadGuest(services, kind, vmid);
+  if (!guest || (await volumeExists(services, volid))) return;
+  await writeGuest(services.store, guest, dropVolume(kind, guest.file, volid), 'undo');
+}
+
+/** The owner's configuration decides: as long as it names the old volume, that is what it has to find. */
+async function settleRename(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  args: UndoArgs,
+  context: UndoContext,
+): Promise<void> {
+  const [from, to] = [textArg(args, 'from'), textArg(args, 'to')];
+  const owner = tryReadGuest(services, kind, vmid);
+  if (!owner || !kind.namesAnywhere(owner.file, from) || !(await volumeExists(services, to))) return;
+  if (await volumeExists(services, from)) {
+    // The rename was cut off in the middle: for a moment the image has both names.
+    await removeUnusedVolume(services, to, context);
+    return;
+  }
+  const name = from.slice(from.lastIndexOf('/') + 1).replace(/^.*:/, '');
+  // The volume can be named after another VMID, which the guest had before its node joined a cluster.
+  await services.storage.rename(to, Number(args.formerly ?? vmid), { name });
+}
+
+export function tryReadGuest(
+  services: GuestServices,
+  { type }: GuestKind,
+  vmid: number,
+): StoredGuest | undefined {
+  try {
+    return readGuest(services.store, type, services.settings.node, vmid);
+  } catch (error) {
+    if (error instanceof RyokanError && error.code === 'not-found') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,143 @@
+/** Turning a guest into a template: its disks become base volumes, which nothing changes any more. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import { textArg, type UndoTable } from '../../../tasks/undo.ts';
+import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import { guestLock } from '../guest-lock.ts';
+import type { ChangeContext, GuestServices } from '../guest-services.ts';
+import { demandUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import { baseVolumeOf, isBaseVolume } from './base-volume.ts';
+import { tryReadGuest, whileUndisturbed } from './copy-undos.ts';
+import { settleBaseUndo } from './undo-names.ts';
+import { replaceVolume } from './volume-switch.ts';
+
+/** Throws what forbids it; gives the disks that become bases. With `disk` only that one. */
+export async function demandTemplatable(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  disk?: string,
+): Promise<{ guest: StoredGuest; disks: readonly GuestDisk[] }> {
+  const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
+  const { properties, snapshots, pending } = guest.file;
+  const name = `${kind.label} ${vmid}`;
+  demandUnlocked(properties, kind.type);
+  if (Object.keys(snapshots).length > 0) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'guest.templateWithSnapshots',
+      )`unable to create template, because ${name} contains snapshots: delete them first`,
+    );
+  }
+  if (properties.template === '1' && disk === undefined) {
+    throw new RyokanError(
+      'state',
+      msg('guest.alreadyTemplate')`you can't convert a template to a template: ${name} is already a template`,
+    );
+  }
+  if (kind.isRunning(services.paths, vmid)) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'guest.templateRunning',
+      )`you can't convert ${name} to a template while it is running: stop it first`,
+    );
+  }
+  if (Object.keys(pending.properties).length + Object.keys(pending.delete).length > 0) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'guest.templatePending',
+      )`${name} has pending changes, which never apply to a template. Revert them, or start and stop the guest once`,
+    );
+  }
+  const disks = kind.disksOf(properties).filter((one) => disk === undefined || one.key === disk);
+  if (disk !== undefined && disks.length === 0) {
+    throw new RyokanError('not-found', msg('guest.diskMissing')`disk '${disk}' does not exist`);
+  }
+  for (const one of disks) await demandBase(services, one);
+  return { guest, disks };
+}
+
+async function demandBase(services: GuestServices, { key, volid }: GuestDisk): Promise<void> {
+  const { format } = await services.storage.info(volid);
+  const { capabilities } = await services.storage.driver(parseVolumeId(volid).storage);
+  if (capabilities.linkedClone.includes(format)) return;
+  throw new RyokanError(
+    'unsupported',
+    msg(
+      'guest.noBaseImage',
+    )`'${key}' cannot become a base image: its storage does not support linked clones of ${format} images. Move the disk to another storage`,
+    { context: { key } },
+  );
+}
+
+/**
+ * A guest that is becoming a template: `{ vmid, disk }`, the one disk that was asked for or ''. Once a disk is a base image
+ * the guest cannot be started any more, so that a conversion that broke off is completed.
+ */
+const finishTemplateUndo = 'copy.finish-template';
+
+export function templateUndos(undos: UndoTable, services: GuestServices): void {
+  undos.on(finishTemplateUndo, (args) => {
+    const vmid = Number(args.vmid);
+    return whileUndisturbed(services, vmid, (kind) =>
+      finishTemplate(services, kind, vmid, textArg(args, 'disk') || undefined),
+    );
+  });
+}
+
+async function finishTemplate(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  disk: string | undefined,
+): Promise<void> {
+  const guest = tryReadGuest(services, kind, vmid);
+  if (!guest || guest.file.properties.template === '1') return;
+  const disks = kind.disksOf(guest.file.properties).filter(({ key }) => disk === undefined || key === disk);
+  if (!disks.some(({ volid }) => isBaseVolume(volid))) return;
+  await convert(services, kind, { guest, disks }, 'undo', { log: () => {}, undo: () => {} });
+}
+
+export async function makeTemplate(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  disk: string | undefined,
+  author: string,
+  context: ChangeContext,
+): Promise<void> {
+  await guestLock(services, kind.type, vmid, context, async () => {
+    const plan = await demandTemplatable(services, kind, vmid, disk);
+    context.undo(finishTemplateUndo, { vmid, disk: disk ?? '' });
+    await convert(services, kind, plan, author, context);
+  });
+}
+
+/** Each disk gets its new name at once in the configuration too. */
+async function convert(
+  services: GuestServices,
+  kind: GuestKind,
+  { guest, disks }: { readonly guest: StoredGuest; readonly disks: readonly GuestDisk[] },
+  author: string,
+  context: Pick<ChangeContext, 'log' | 'undo'>,
+): Promise<void> {
+  let stored = guest;
+  for (const { key, volid } of disks) {
+    if (isBaseVolume(volid)) continue;
+    context.undo(settleBaseUndo, { vmid: guest.vmid, volid });
+    const base = rehearsed(`converts '${volid}' ('${key}') to a base image`)
+      ? baseVolumeOf(volid)
+      : await services.storage.makeBase(volid);
+    const file = replaceVolume(kind, stored.file, volid, base);
+    stored = await writeGuest(services.store, stored, file, author);
+    context.log(msg('guest.baseMade')`converted '${key}' to the base image '${base}'`);
+  }
+  const properties = { ...stored.file.properties, template: '1' };
+  await writeGuest(services.store, stored, { ...stored.file, properties }, author);
+}

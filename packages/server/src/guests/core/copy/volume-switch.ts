@@ -1,0 +1,96 @@
+/** Another volume in the place of one, wherever a configuration names it now or after the next start. Pure. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
+import type { GuestKind } from '../guest-kind.ts';
+
+/** `size` as the configuration writes it; absent: as before. */
+export function replaceVolume(
+  kind: GuestKind,
+  file: GuestConfigFile,
+  from: string,
+  to: string,
+  size?: string,
+): GuestConfigFile {
+  const replaced = (properties: ConfigProperties) =>
+    Object.fromEntries(
+      Object.entries(properties).map(([key, text]) => [
+        key,
+        names(kind, key, text, from) ? kind.onVolume(key, text, to, size) : text,
+      ]),
+    );
+  return {
+    ...file,
+    properties: replaced(file.properties),
+    pending: { ...file.pending, properties: replaced(file.pending.properties) },
+  };
+}
+
+/** Volumes have other names on this node: all that names them follows, snapshots included. */
+export function renameVolumes(
+  kind: GuestKind,
+  file: GuestConfigFile,
+  nameOf: (volid: string) => string,
+): GuestConfigFile {
+  const renamed = (properties: ConfigProperties) =>
+    Object.fromEntries(
+      Object.entries(properties).map(([key, text]) => {
+        const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
+        const name = volid === undefined ? undefined : nameOf(volid);
+        return [key, name === undefined || name === volid ? text : kind.onVolume(key, text, name)];
+      }),
+    );
+  return {
+    ...file,
+    properties: renamed(file.properties),
+    pending: { ...file.pending, properties: renamed(file.pending.properties) },
+    snapshots: Object.fromEntries(
+      Object.entries(file.snapshots).map(([name, section]) => [name, renamed(section)]),
+    ),
+  };
+}
+
+/** A disk has gone over to another volume. The old one stays as unused disk, unless a snapshot names it. */
+export function moveToVolume(
+  kind: GuestKind,
+  file: GuestConfigFile,
+  from: string,
+  to: string,
+  size?: string,
+): GuestConfigFile {
+  const moved = replaceVolume(kind, file, from, to, size);
+  return kind.namesAnywhere(moved, from) ? moved : addUnused(kind, moved, from);
+}
+
+/** Keeps a volume as unused disk. Throws 'failed' when there are too many of them. */
+export function addUnused(
+  { unusedKeys }: Pick<GuestKind, 'unusedKeys'>,
+  file: GuestConfigFile,
+  volid: string,
+): GuestConfigFile {
+  const free = unusedKeys.find((key) => !(key in file.properties));
+  if (!free)
+    throw new RyokanError(
+      'failed',
+      msg('guest.tooManyUnused')`The configuration cannot hold more unused disks. Remove unused disks first`,
+    );
+  return { ...file, properties: { ...file.properties, [free]: volid } };
+}
+
+/** Forgets a volume: whatever names it now or after the next start is taken out. */
+export function dropVolume(kind: GuestKind, file: GuestConfigFile, volid: string): GuestConfigFile {
+  const without = (properties: ConfigProperties) =>
+    Object.fromEntries(Object.entries(properties).filter(([key, text]) => !names(kind, key, text, volid)));
+  const removals = Object.entries(file.pending.delete).filter(
+    ([key]) => !names(kind, key, file.properties[key], volid),
+  );
+  return {
+    ...file,
+    properties: without(file.properties),
+    pending: { properties: without(file.pending.properties), delete: Object.fromEntries(removals) },
+  };
+}
+
+const names = (kind: GuestKind, key: string, text: string | undefined, volid: string): boolean =>
+  text !== undefined && kind.isVolumeKey(key) && kind.volumeOf(key, text) === volid;

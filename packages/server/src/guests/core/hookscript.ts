@@ -1,0 +1,291 @@
+/**
+ * Hook scripts: a snippet that root runs at four moments in the life of a guest, with the arguments `<vmid> <phase>`.
+ * What it prints goes into the log of the task; a failing pre-start stops the start, the other phases only warn.
+ *
+ * Snippets can be changed by others than root, through any storage on their folder. So root@pam approves a script by
+ * setting the option; each run compares the text with the approved digest, and runs the very bytes that were compared.
+ */
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
+import { approveHookscript, readApprovals } from '../../config-store/documents/approvals.ts';
+import { ensureDir, writeFileAtomic } from '../../host/files.ts';
+import { lxcRunPaths } from '../lxc/run-paths.ts';
+import { qemuRunPaths } from '../qemu/run-paths.ts';
+import type { GuestServices } from './guest-services.ts';
+import { guestOwner, salvageGuest } from './guest-store.ts';
+
+export type HookPhase = 'pre-start' | 'post-start' | 'pre-stop' | 'post-stop';
+
+/** Receives the output of the script. */
+export interface HookLog {
+  readonly log: (line: AnyText) => void;
+  readonly warn: (line: AnyText) => void;
+  readonly signal?: AbortSignal;
+}
+
+/** How long a script may run (ms); what should go on has to put itself into the background. */
+const hookPatience = 300_000;
+/**
+ * How long output is waited for that comes behind the script's end (ms): a process in the background may hold it open.
+ */
+const outputPatience = 200;
+
+/**
+ * Approves the present text of a script. For values that root@pam sets: nobody else may set the option. Rejects with
+ * 'parameter' when it could not be run.
+ */
+export async function approveScript(services: GuestServices, volid: string): Promise<void> {
+  const { sha256 } = await readScript(services, volid);
+  await approveHookscript(services.store, 'root@pam', volid, { sha256 });
+}
+
+/** The digest of a script's present text; undefined when it cannot be read now. */
+export async function scriptDigest(services: GuestServices, volid: string): Promise<string | undefined> {
+  const script = await readScript(services, volid).catch(() => undefined);
+  return script?.sha256;
+}
+
+/** Before the start; rejects with 'failed' when the script fails. */
+export async function preStart(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
+  const volid = hookscriptOf(services, vmid);
+  if (volid !== undefined) await runHook(services, vmid, volid, 'pre-start', log);
+}
+
+/** The guest runs from now on, so that a post-stop must follow, whatever ends it. */
+export async function scheduleStopHook(services: GuestServices, vmid: number): Promise<void> {
+  const volid = hookscriptOf(services, vmid);
+  if (volid !== undefined) await writeFile(stopHookFile(services, vmid), volid, { mode: 0o600 });
+}
+
+export function postStart(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
+  return tryHook(services, vmid, hookscriptOf(services, vmid), 'post-start', log);
+}
+
+export function preStop(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
+  return tryHook(services, vmid, hookscriptOf(services, vmid), 'pre-stop', log);
+}
+
+/** Once for each time that the guest has run. The caller holds the guest's lock. */
+export async function postStop(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
+  const hook = stopHookFile(services, vmid);
+  const volid = await readFile(hook, 'utf8').catch(() => undefined);
+  if (volid === undefined) return;
+  await rm(hook, { force: true });
+  // Also for a task that somebody has stopped: the guest has ended all the same.
+  await tryHook(services, vmid, volid, 'post-stop', {
+    log: (line) => log.log(line),
+    warn: (line) => log.warn(line),
+  });
+}
+
+function hookscriptOf(services: GuestServices, vmid: number): string | undefined {
+  // A guest whose configuration is damaged can be stopped all the same.
+  const type = typeOf(services, vmid);
+  return salvageGuest(services.store, type, services.settings.node, vmid).file.properties.hookscript;
+}
+
+const typeOf = ({ store }: GuestServices, vmid: number) => guestOwner(store, vmid)?.type ?? 'qemu';
+
+/** Names the script that waits for the end of the guest. */
+function stopHookFile(services: GuestServices, vmid: number): string {
+  const paths = typeOf(services, vmid) === 'lxc' ? lxcRunPaths : qemuRunPaths;
+  return paths(services.paths, vmid).hook;
+}
+
+async function tryHook(
+  services: GuestServices,
+  vmid: number,
+  volid: string | undefined,
+  phase: HookPhase,
+  log: HookLog,
+): Promise<void> {
+  if (volid === undefined) return;
+  try {
+    await runHook(services, vmid, volid, phase, log);
+  } catch (error) {
+    log.warn(messageOf(error));
+  }
+}
+
+async function runHook(
+  services: GuestServices,
+  vmid: number,
+  volid: string,
+  phase: HookPhase,
+  log: HookLog,
+): Promise<void> {
+  const script = await readScript(services, volid);
+  await demandApproved(services, vmid, volid, script.sha256);
+  const path = await placeScript(services, volid, script);
+  const problem = await runScript(path, [String(vmid), phase], log);
+  if (problem !== undefined) {
+    throw new RyokanError(
+      'failed',
+      msg(
+        'guest.hookscriptFailed',
+      )`The hook script '${volid}' of guest ${vmid} failed in phase ${phase}: ${problem}`,
+      {
+        context: { vmid, volid },
+      },
+    );
+  }
+}
+
+/** Throws 'forbidden' with what root has to do. */
+async function demandApproved(
+  { store }: GuestServices,
+  vmid: number,
+  volid: string,
+  sha256: string,
+): Promise<void> {
+  const approval = readApprovals(store)?.hookscripts[volid];
+  if (approval?.sha256 === sha256) return;
+  // In use since before approvals, and out of reach when they came.
+  if (approval?.review && approval.sha256 === undefined)
+    return approveHookscript(store, 'upgrade', volid, { ...approval, sha256 });
+  const tool = guestOwner(store, vmid)?.type === 'lxc' ? 'pct' : 'qm';
+  throw new RyokanError(
+    'forbidden',
+    approval
+      ? msg(
+          'approval.hookscriptChanged',
+        )`The hook script '${volid}' was not run: it has changed since root@pam approved it. Review it, then approve it as root on the node: ${tool} set ${vmid} --hookscript ${volid}`
+      : msg(
+          'approval.hookscriptUnknown',
+        )`The hook script '${volid}' was not run: root@pam has not approved it. Review it, then approve it as root on the node: ${tool} set ${vmid} --hookscript ${volid}`,
+    { context: { vmid, volid } },
+  );
+}
+
+/**
+ * Runs a script that belongs to no guest, with these arguments and variables. Rejects when root@pam has not approved
+ * its present text, and when it fails.
+ */
+export async function runApprovedScript(
+  services: GuestServices,
+  volid: string,
+  args: readonly string[],
+  env: Readonly<Record<string, string>>,
+  log: HookLog,
+): Promise<void> {
+  const script = await readScript(services, volid);
+  if (readApprovals(services.store)?.hookscripts[volid]?.sha256 !== script.sha256) {
+    throw new RyokanError(
+      'forbidden',
+      msg(
+        'approval.backupScript',
+      )`The hook script '${volid}' was not run: root@pam has not approved its present text. Review it, then save the backup job again as root@pam`,
+      { context: { volid } },
+    );
+  }
+  const problem = await runScript(await placeScript(services, volid, script), args, log, env);
+  if (problem === undefined) return;
+  throw new RyokanError(
+    'failed',
+    msg('guest.scriptFailed')`The hook script '${volid}' failed (${args.join(' ')}): ${problem}`,
+    { context: { volid } },
+  );
+}
+
+interface Script {
+  readonly text: Buffer;
+  /** SHA-256, hex. */
+  readonly sha256: string;
+}
+
+/** Rejects with 'parameter' for what cannot be run. */
+async function readScript(services: GuestServices, volid: string): Promise<Script> {
+  const wrong = (problem: Text) =>
+    new RyokanError(
+      'parameter',
+      msg('guest.hookscriptUnusable')`hookscript: '${volid}' cannot be used: ${problem}`,
+      { context: { key: 'hookscript' } },
+    );
+  const volume = await services.storage.info(volid);
+  if (volume.content !== 'snippets')
+    throw wrong(
+      msg('guest.hookscriptContent')`its content type is '${volume.content}' instead of 'snippets'`,
+    );
+  const text = await readFile(await services.storage.path(volid));
+  if (!/^(?:#!|\x7fELF)/.test(text.toString('latin1', 0, 4)))
+    throw wrong(
+      msg('guest.hookscriptInterpreter')`its first line does not specify an interpreter, such as #!/bin/sh`,
+    );
+  return { text, sha256: createHash('sha256').update(text).digest('hex') };
+}
+
+/** A copy that only root can change. It stays: what the script has put into the background may go on reading it. */
+async function placeScript({ paths }: GuestServices, volid: string, script: Script): Promise<string> {
+  const all = join(paths.run, 'hookscripts');
+  const folder = join(all, script.sha256);
+  await ensureDir(all, { mode: 0o700 });
+  await ensureDir(folder, { mode: 0o700 });
+  const path = join(folder, basename(volid));
+  if (!existsSync(path)) await writeFileAtomic(path, script.text, { mode: 0o700 });
+  return path;
+}
+
+/** Undefined when it ended well, else what went wrong. */
+function runScript(
+  path: string,
+  args: readonly string[],
+  log: HookLog,
+  env: Readonly<Record<string, string>> = {},
+): Promise<Text | undefined> {
+  return new Promise((resolve) => {
+    const options = { cwd: '/', env: { ...process.env, ...env } };
+    const child = spawn(path, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
+    for (const stream of [child.stdout, child.stderr]) eachLine(stream, (line) => log.log(line));
+    let late = false;
+    const timer = setTimeout(() => {
+      late = true;
+      child.kill('SIGKILL');
+    }, hookPatience);
+    const stop = () => child.kill('SIGTERM');
+    log.signal?.addEventListener('abort', stop, { once: true });
+    const end = (problem: Text | undefined) => {
+      clearTimeout(timer);
+      log.signal?.removeEventListener('abort', stop);
+      const done = setTimeout(() => {
+        child.stdout.destroy();
+        child.stderr.destroy();
+        resolve(problem);
+      }, outputPatience);
+      child.once('close', () => {
+        clearTimeout(done);
+        resolve(problem);
+      });
+    };
+    child.once('error', (error) =>
+      end(msg('guest.hookNotStarted')`it could not be started (${error.message})`),
+    );
+    child.once('exit', (code, signal) => {
+      if (late) end(msg('guest.hookTimeout')`it did not end within ${hookPatience / 1000} s and was killed`);
+      else if (code === 0) end(undefined);
+      else
+        end(
+          code === null
+            ? msg('guest.hookKilled')`it was killed by ${String(signal)}`
+            : msg('guest.hookExitCode')`exit code ${code}`,
+        );
+    });
+  });
+}
+
+function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void): void {
+  stream.setEncoding('utf8');
+  let rest = '';
+  stream.on('data', (text: string) => {
+    const lines = (rest + text).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) onLine(line);
+  });
+  stream.on('end', () => {
+    if (rest !== '') onLine(rest);
+  });
+}

@@ -1,0 +1,66 @@
+/** The volumes that guests have on the storages. */
+
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Volume } from '../../storage/manager.ts';
+import type { ConfigProperties } from './config/config-file.ts';
+import type { GuestKind } from './guest-kind.ts';
+import type { ChangeContext, GuestServices } from './guest-services.ts';
+
+/** All that belong to a guest, on every storage that can be searched; the others are a warning. */
+export async function volumesOfGuest(
+  { storage }: Pick<GuestServices, 'storage'>,
+  { content }: Pick<GuestKind, 'content'>,
+  vmid: number,
+  context: Pick<ChangeContext, 'warn'>,
+): Promise<Volume[]> {
+  const found: Volume[] = [];
+  for (const config of storage.configs()) {
+    try {
+      if (!(await storage.summary(config.storage)).content.includes(content)) continue;
+      found.push(...(await storage.list(config.storage, { content, vmid })));
+    } catch (error) {
+      context.warn(msg('storage.skipped')`storage '${config.storage}' was skipped: ${textOf(error)}`);
+    }
+  }
+  return found;
+}
+
+/** The storages of the volumes that a configuration names. */
+export function storagesIn(
+  properties: ConfigProperties,
+  { isVolumeKey, volumeOf }: Pick<GuestKind, 'isVolumeKey' | 'volumeOf'>,
+): string[] {
+  const volumes = Object.entries(properties)
+    .filter(([key]) => isVolumeKey(key))
+    .flatMap(([key, text]) => volumeOf(key, text) ?? []);
+  return [...new Set(volumes.map((volid) => parseVolumeId(volid).storage))];
+}
+
+export async function volumeExists(
+  services: Pick<GuestServices, 'storage'>,
+  volid: string,
+): Promise<boolean> {
+  try {
+    await services.storage.info(volid);
+    return true;
+  } catch (error) {
+    if (error instanceof RyokanError && error.code === 'not-found') return false;
+    throw error;
+  }
+}
+
+/** Removes a volume; false when it was gone already. */
+export async function removeIfThere(
+  services: Pick<GuestServices, 'storage'>,
+  volid: string,
+): Promise<boolean> {
+  try {
+    await services.storage.remove(volid);
+    return true;
+  } catch (error) {
+    if (error instanceof RyokanError && error.code === 'not-found') return false;
+    throw error;
+  }
+}

@@ -1,0 +1,51 @@
+/**
+ * Which node a guest belongs to: its document's path says so, and `vmlist/<vmid>` for the whole cluster. Both change in one
+ * transaction, so a guest always belongs to exactly one node.
+ */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
+import { type GuestConfigFile, serializeConfigFile } from './config/config-file.ts';
+import { claimPath, type GuestType, guestPath, readGuest } from './guest-store.ts';
+
+export interface Handover {
+  readonly type: GuestType;
+  readonly vmid: number;
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Gives a guest to another node, its document changed by `edit`. Rejects with 'conflict' when somebody changes it meanwhile. */
+export async function handOver(
+  store: ConfigStore,
+  { type, vmid, from, to }: Handover,
+  author: string,
+  edit: (file: GuestConfigFile) => GuestConfigFile = (file) => file,
+): Promise<void> {
+  const guest = readGuest(store, type, from, vmid);
+  const claim = store.get(claimPath(vmid));
+  const target = guestPath(type, to, vmid);
+  try {
+    await store.commit(
+      [
+        { path: guest.path, revision: guest.revision },
+        { path: claimPath(vmid), revision: claim?.revision ?? 0 },
+        { path: target, revision: 0 },
+      ],
+      [
+        { path: guest.path, text: null },
+        { path: claimPath(vmid), text: `${type} ${to}\n` },
+        { path: target, text: serializeConfigFile(edit(guest.file), type) },
+      ],
+      { author },
+    );
+  } catch (error) {
+    if (!(error instanceof ConflictError)) throw error;
+    throw new RyokanError(
+      'conflict',
+      msg('guest.movedMeanwhile')`Guest ${vmid} was changed at the same time. Try again`,
+      { context: { vmid } },
+    );
+  }
+}

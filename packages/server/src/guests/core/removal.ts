@@ -1,0 +1,92 @@
+/**
+ * The last steps of a guest's removal. Volumes go first, the document last. Once the first volume is gone, nobody can have
+ * the guest back: a removal that breaks off after that is completed, by the daemon when its worker has died.
+ */
+
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { requestReplicaRemoval } from '../../replication/jobs.ts';
+import { textArg, type UndoContext, type UndoTable } from '../../tasks/undo.ts';
+import type { GuestConfigFile } from './config/config-file.ts';
+import { tryReadGuest, whileUndisturbed } from './copy/copy-undos.ts';
+import { dropVolume } from './copy/volume-switch.ts';
+import type { GuestKind } from './guest-kind.ts';
+import type { ChangeContext, GuestServices } from './guest-services.ts';
+import { guestOwner, removeGuest, writeGuest } from './guest-store.ts';
+import { removeIfThere, volumeExists } from './owned-volumes.ts';
+import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
+
+/** A guest that is being removed: `{ vmid, volumes }`, the ids of its volumes, a line each. */
+export const settleRemovalUndo = 'guest.settle-removal';
+
+export function removalUndos(undos: UndoTable, services: GuestServices): void {
+  undos.on(settleRemovalUndo, (args, context) => {
+    const vmid = Number(args.vmid);
+    const volumes = textArg(args, 'volumes').split('\n').filter(Boolean);
+    return whileUndisturbed(services, vmid, (kind) => settleRemoval(services, kind, vmid, volumes, context));
+  });
+}
+
+/** Removes the volumes of a guest and then the guest. The caller holds its lock and has checked that it may go. */
+export async function removeWithVolumes(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  volumes: ReadonlySet<string>,
+  context: Pick<ChangeContext, 'log' | 'warn' | 'undo'> & { readonly user: string },
+): Promise<void> {
+  context.undo(settleRemovalUndo, { vmid, volumes: [...volumes].join('\n') });
+  for (const volid of volumes) {
+    if (await removeIfThere(services, volid))
+      context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
+    else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
+  }
+  await requestReplicaRemoval(services.store, vmid, context.user);
+  await removeGuest(services.store, kind.type, services.settings.node, vmid, context.user);
+}
+
+async function settleRemoval(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  volumes: readonly string[],
+  context: UndoContext,
+): Promise<void> {
+  if (!guestOwner(services.store, vmid)) return;
+  assertNotMoved(services, vmid);
+  const gone: string[] = [];
+  // A storage that does not answer has not lost anything.
+  for (const volid of volumes) if (!(await volumeExists(services, volid).catch(() => true))) gone.push(volid);
+  // Nothing has happened yet: the guest is whole.
+  if (gone.length === 0) return;
+  try {
+    for (const volid of volumes) {
+      await removeUnusedVolume(services, volid, context, { vmid });
+      gone.push(volid);
+    }
+  } catch (error) {
+    await forget(services, kind, vmid, gone);
+    throw new RyokanError(
+      'state',
+      msg(
+        'guest.partlyRemoved',
+      )`${kind.label} ${vmid} was only partly removed: ${textOf(error)}. Its configuration lists the remaining disks. Remove it again`,
+      { cause: error },
+    );
+  }
+  await requestReplicaRemoval(services.store, vmid, 'undo');
+  await removeGuest(services.store, kind.type, services.settings.node, vmid, 'undo');
+}
+
+/** Takes volumes that are gone out of the configuration, so that the guest shows what it still has. */
+async function forget(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  gone: readonly string[],
+): Promise<void> {
+  const guest = tryReadGuest(services, kind, vmid);
+  if (!guest) return;
+  const file = gone.reduce((rest: GuestConfigFile, volid) => dropVolume(kind, rest, volid), guest.file);
+  await writeGuest(services.store, guest, file, 'undo');
+}

@@ -1,0 +1,132 @@
+/** Removing snapshots of a guest. */
+
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
+import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import { guestLock } from '../guest-lock.ts';
+import type { GuestServices } from '../guest-services.ts';
+import { changeFile, demandUnlocked, readGuest, unlocked } from '../guest-store.ts';
+import { removeIfThere, volumeExists } from '../owned-volumes.ts';
+import { keepingVolumes } from './kept-volumes.ts';
+import { hasSnapshot, type SnapshotOperations } from './operations.ts';
+import { sectionOf, withoutSnapshot, withSection } from './section.ts';
+
+/**
+ * Removes a snapshot from every disk, then from the document. What fails half-way leaves it marked as `delete`, without
+ * the disks that are done: it can be removed again, and nobody goes back to it. With `force` failures are only warnings.
+ */
+export async function removeSnapshot(
+  services: GuestServices,
+  operations: SnapshotOperations,
+  vmid: number,
+  { name, force }: { readonly name: string; readonly force: boolean },
+  task: TaskContext,
+): Promise<void> {
+  const { kind } = operations;
+  await guestLock(services, kind.type, vmid, task, async () => {
+    const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
+    demandUnlocked(file.properties, kind.type);
+    const disks = kind.disksOf(sectionOf(file, name));
+    // One that is incomplete already never counts as whole again.
+    const parts = sectionOf(file, name).snapstate === undefined ? partsOf(kind, file, name) : -1;
+    task.undo('snapshot.end-removal', { vmid, name, parts });
+    await changeFile(services, vmid, task.user, (now) => {
+      const marked = withSection(now, name, { snapstate: 'delete' });
+      return { ...marked, properties: { ...marked.properties, lock: 'snapshot-delete' } };
+    });
+    await operations.withDisks(services, vmid, task.signal, async ({ remove }) => {
+      for (const disk of currentKeys(kind, file, disks)) {
+        task.signal.throwIfAborted();
+        await remove(disk.now, name).catch((error: unknown) => {
+          if (!force) throw error;
+          task.warn(
+            msg('snapshot.kept')`failed to remove the snapshot of '${disk.then.volid}': ${textOf(error)}`,
+          );
+        });
+        await changeFile(services, vmid, task.user, (now) => withoutParts(kind, now, name, [disk.then.key]));
+      }
+    });
+    const { vmstate } = sectionOf(file, name);
+    if (vmstate !== undefined && (await removeIfThere(services, vmstate))) {
+      task.log(msg('snapshot.memoryRemoved')`removed the memory state '${vmstate}'`);
+    }
+    await changeFile(services, vmid, task.user, (now) => unlocked(withoutSnapshot(now, name)));
+    task.keep();
+  });
+}
+
+/**
+ * Undo: the removal of a snapshot broke off. One that still has all its `parts` is kept, one without any is removed, and what
+ * lies between stays marked. The guest is free in any case. Safe to repeat.
+ */
+export async function endRemoval(
+  services: GuestServices,
+  operations: SnapshotOperations,
+  vmid: number,
+  { name, parts }: { readonly name: string; readonly parts: number },
+): Promise<void> {
+  const { kind } = operations;
+  await services.locks.with(`${kind.type}-${vmid}`, async () => {
+    const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
+    if (file.properties.lock !== 'snapshot-delete') return;
+    await operations.withDisks(services, vmid, undefined, async ({ settleRemoval }) => {
+      for (const disk of kind.disksOf(file.properties)) await settleRemoval(disk, name);
+    });
+    const gone = await removedParts(services, kind, sectionOf(file, name), name);
+    await changeFile(services, vmid, 'undo', (now) => {
+      const rest = withoutParts(kind, now, name, gone);
+      const left = partsOf(kind, rest, name);
+      if (left === parts) return unlocked(withSection(rest, name, { snapstate: undefined }));
+      return unlocked(left === 0 ? withoutSnapshot(rest, name) : rest);
+    });
+  });
+}
+
+/** How many volumes a snapshot is made of. */
+function partsOf(kind: GuestKind, file: GuestConfigFile, name: string): number {
+  const section = sectionOf(file, name);
+  return kind.disksOf(section).length + (section.vmstate === undefined ? 0 : 1);
+}
+
+/** What a snapshot's section names and is not there any more: keys of disks, and `vmstate`. */
+async function removedParts(
+  services: GuestServices,
+  kind: GuestKind,
+  section: ConfigProperties,
+  name: string,
+): Promise<string[]> {
+  const gone: string[] = [];
+  for (const { key, volid } of kind.disksOf(section)) {
+    if (!(await hasSnapshot(services, volid, name))) gone.push(key);
+  }
+  if (section.vmstate !== undefined && !(await volumeExists(services, section.vmstate))) gone.push('vmstate');
+  return gone;
+}
+
+/** The volumes of the disks stay with the guest. */
+function withoutParts(
+  kind: GuestKind,
+  file: GuestConfigFile,
+  name: string,
+  keys: readonly string[],
+): GuestConfigFile {
+  const section = sectionOf(file, name);
+  const disks = kind.disksOf(section).filter(({ key }) => keys.includes(key));
+  const without = Object.fromEntries(keys.map((key) => [key, undefined]));
+  return keepingVolumes(kind, disks, withSection(file, name, without));
+}
+
+/** A disk of a snapshot may be plugged in elsewhere today, or nowhere: a running guest knows it by the key of now. */
+function currentKeys(
+  kind: GuestKind,
+  file: GuestConfigFile,
+  disks: readonly GuestDisk[],
+): { then: GuestDisk; now: GuestDisk }[] {
+  const present = kind.disksOf(file.properties);
+  return disks.map((then) => {
+    const now = present.find((disk) => disk.volid === then.volid);
+    return { then, now: now ?? { key: 'unused', volid: then.volid } };
+  });
+}

@@ -1,0 +1,64 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeEach, expect, test } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { createLogger } from '../../host/log.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { createStorageManager } from '../../storage/storage-manager.ts';
+import { qemuKind } from '../qemu/kind.ts';
+import type { GuestServices } from './guest-services.ts';
+import { demandOnlyCopy } from './start-without-quorum.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'ryokan-lone-'));
+const paths = dataPaths(folder);
+let store: MemoryStore;
+let services: GuestServices;
+
+const write = (path: string, text: string) => store.commit([], [{ path, text }]);
+const setQuorum = (isThere: boolean) => {
+  const file = join(paths.run, 'no-quorum');
+  if (isThere) rmSync(file, { force: true });
+  else writeFileSync(file, JSON.stringify({ time: Date.now(), missing: ['pve2', 'pve3'] }));
+};
+const start = (confirmed = false) => demandOnlyCopy(services, qemuKind, 100, confirmed);
+
+beforeEach(async () => {
+  mkdirSync(paths.run, { recursive: true });
+  store = new MemoryStore();
+  const log = createLogger('test', 'silent');
+  services = {
+    settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
+    ...{ paths, store, log, locks: { with: (_name, work) => work(), holder: () => undefined } },
+    storage: createStorageManager({ store, paths, node: 'pve1', log }),
+  };
+  const shared = `dir: common\n\tpath ${folder}/common\n\tcontent images\n\tshared 1\n`;
+  await write('storage.cfg', `dir: local\n\tpath storage\n\tcontent images\n\n${shared}`);
+  await write('nodes/pve1/qemu-server/100.conf', 'scsi0: local:100/vm-100-disk-0.raw,size=1M\n');
+  setQuorum(false);
+});
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+test('without a quorum a guest starts that only this node can run', async () => {
+  await start();
+  // Those of other guests do not count.
+  await write('ha/resources.cfg', 'vm: 1000\n\tstate started\n');
+  await write('replication.cfg', 'local: 1000-0\n\ttarget pve2\n');
+  await start();
+});
+
+test.each([
+  ['ha/resources.cfg', 'vm: 100\n\tstate started\n', 'managed by high availability'],
+  ['replication.cfg', 'local: 100-0\n\ttarget pve2\n', 'replicated to another node'],
+  [
+    'nodes/pve1/qemu-server/100.conf',
+    'scsi0: local:100/a.raw\nscsi1: common:100/b.raw\n',
+    "'common' is shared",
+  ],
+])('what %s says makes a person confirm the start', async (path, text, risk) => {
+  await write(path, text);
+  await expect(start()).rejects.toThrow(risk);
+  await start(true);
+  setQuorum(true);
+  await start();
+});

@@ -1,0 +1,107 @@
+/** The one rule by which an undo may delete a volume. */
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { isShared } from '../../storage/storage-config.ts';
+import { type UndoContext, UndoSkipped } from '../../tasks/undo.ts';
+import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
+import type { GuestServices } from './guest-services.ts';
+import { guestOwner, guestPath, parseGuestPath } from './guest-store.ts';
+import { removeIfThere, volumeExists } from './owned-volumes.ts';
+
+/** A guest of this node, or one of its snapshots, that is being discarded: its references do not protect the volume. */
+export interface Discarded {
+  readonly vmid: number;
+  readonly snapshot?: string;
+}
+
+/** Deletes the volume, or throws `UndoSkipped` with the reason for keeping it. A missing volume is not an error. */
+export async function removeUnusedVolume(
+  services: GuestServices,
+  volid: string,
+  context: UndoContext,
+  discarded?: Discarded,
+): Promise<void> {
+  if (!(await volumeExists(services, volid))) return;
+  await assertUnused(services, volid, context, discarded);
+  await removeIfThere(services, volid);
+}
+
+/** Throws `UndoSkipped` unless an undo may delete this existing volume. */
+export async function assertUnused(
+  services: GuestServices,
+  volid: string,
+  context: UndoContext,
+  discarded?: Discarded,
+): Promise<void> {
+  const { vmid } = await services.storage.info(volid);
+  // The storage and the guest lock may have taken a long time since the undo started.
+  await context.catchUp();
+  const shared = isShared(services.storage.config(parseVolumeId(volid).storage));
+  const reason =
+    findReference(services, volid, shared, discarded) ??
+    (shared && vmid !== undefined ? findRemoteOwner(services, volid, vmid, context) : undefined);
+  if (reason) throw new UndoSkipped(reason);
+}
+
+/** Throws `UndoSkipped` if the guest is on another node now: its disks and snapshots are that node's to change. */
+export function assertNotMoved({ store, settings }: GuestServices, vmid: number): void {
+  const node = guestOwner(store, vmid)?.node;
+  if (node !== undefined && node !== settings.node)
+    throw new UndoSkipped(msg('task.guestMoved')`guest ${vmid} is now on node '${node}'`);
+}
+
+function findReference(
+  { store, settings }: GuestServices,
+  volid: string,
+  shared: boolean,
+  discarded: Discarded | undefined,
+): Text | undefined {
+  // On a local storage, the same volume ID on another node is a different volume, such as the source of a migration.
+  for (const { path, text } of store.list(shared ? 'nodes/' : `nodes/${settings.node}/`)) {
+    const guest = parseGuestPath(path);
+    if (!guest) continue;
+    const ignored = guest.node === settings.node && guest.vmid === discarded?.vmid ? discarded : undefined;
+    if (ignored && ignored.snapshot === undefined) continue;
+    const { file, problems } = salvageConfigFile(text);
+    if (problems.length > 0)
+      return msg(
+        'task.volumeUseUnknown',
+      )`volume '${volid}' was kept because the configuration '${path}' is damaged and may refer to it`;
+    const snapshots = Object.entries(file.snapshots).filter(([name]) => name !== ignored?.snapshot);
+    const sections = [file.properties, file.pending.properties, ...snapshots.map(([, section]) => section)];
+    if (sections.some((section) => refersTo(section, volid)))
+      return msg(
+        'task.volumeInUse',
+      )`volume '${volid}' was kept because guest ${guest.vmid} on node '${guest.node}' uses it`;
+  }
+  return undefined;
+}
+
+/**
+ * Searches the raw values, so that a drive with invalid or unknown options still counts. Compares path components, because
+ * the ID of a linked clone also contains the name of its base image.
+ */
+function refersTo({ description: _notes, ...properties }: ConfigProperties, volid: string): boolean {
+  const { storage, name } = parseVolumeId(volid);
+  const file = name.slice(name.lastIndexOf('/') + 1);
+  return Object.values(properties)
+    .flatMap((value) => value.split(/[,=\s]/))
+    .some((word) => word.startsWith(`${storage}:`) && word.split(/[:/]/).includes(file));
+}
+
+/** The guest's node may have reused the name for a volume that is not in the configuration yet. */
+function findRemoteOwner(
+  { store, settings }: GuestServices,
+  volid: string,
+  vmid: number,
+  { interrupted }: UndoContext,
+): Text | undefined {
+  const owner = guestOwner(store, vmid);
+  if (!owner || owner.node === settings.node) return undefined;
+  // The target of a migration creates volumes while the guest is still locked on the source node.
+  const config = salvageConfigFile(store.get(guestPath(owner.type, owner.node, vmid))?.text ?? '');
+  if (!interrupted && config.file.properties.lock === 'migrate') return undefined;
+  return msg(
+    'task.volumeOfOtherNode',
+  )`volume '${volid}' was kept because its storage is shared and guest ${vmid} is on node '${owner.node}'. Remove the volume if the guest does not need it`;
+}

@@ -1,0 +1,75 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { readApprovals } from '../config-store/documents/approvals.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { createLogger } from '../host/log.ts';
+import { dataPaths } from '../host/paths.ts';
+import { demandGuestFolder } from '../storage/allowed-directories.ts';
+import { updateDefinition } from '../storage/definitions.ts';
+import { defaultStorageConfig } from '../storage/storage-config.ts';
+import { createStorageManager } from '../storage/storage-manager.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { approveScript } from './core/hookscript.ts';
+import { recordExistingUses, usesToReview } from './legacy-approvals.ts';
+
+let folder: string;
+let services: GuestServices;
+
+/** A data folder as it was before there were approvals. */
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-uses-'));
+  const paths = dataPaths(join(folder, 'state'));
+  const store = new MemoryStore();
+  const log = createLogger('test', 'silent');
+  const storage = createStorageManager({ store, paths, node: 'pve1', log });
+  const locks: GuestServices['locks'] = { with: (_name, work) => work(), holder: () => undefined };
+  services = {
+    settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
+    paths,
+    store,
+    storage,
+    locks,
+    log,
+  };
+  for (const name of ['pool', 'shared', 'mounted', 'state/storage/snippets', 'state/pki', 'state/run/qemu'])
+    await mkdir(join(folder, name), { recursive: true });
+  await writeFile(join(paths.storage, 'snippets/hook.sh'), '#!/bin/sh\n');
+  await writeFile(join(paths.qemuRun, '101.hookscript'), 'local:snippets/gone.sh');
+  const pki = `dir: keys\n\tpath ${folder}\n\tcontent-dirs snippets=state/pki\n`;
+  const configs = {
+    'storage.cfg': `${defaultStorageConfig(paths)}\ndir: pool\n\tpath ${folder}/pool\n\n${pki}`,
+    'mapping/directory.cfg': `docs\n\tmap node=pve1,path=${folder}/shared\n`,
+    'nodes/pve1/qemu-server/100.conf': 'hookscript: local:snippets/hook.sh\n',
+    'nodes/pve1/lxc/200.conf': `mp0: ${folder}/mounted,mp=/srv\n`,
+  };
+  await store.commit(
+    [],
+    Object.entries(configs).map(([path, text]) => ({ path, text })),
+  );
+  await recordExistingUses(services);
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+test('what was in use goes on working, except what leads into the state of the node', async () => {
+  expect((await services.storage.summary('pool')).active).toBe(true);
+  expect((await services.storage.summary('keys')).active).toBe(false);
+  for (const name of ['shared', 'mounted']) await demandGuestFolder(services, join(folder, name));
+  await expect(demandGuestFolder(services, join(folder, 'other'))).rejects.toThrow(/Guests cannot use/);
+  expect(readApprovals(services.store)?.hookscripts).toEqual({
+    'local:snippets/hook.sh': { review: true, sha256: expect.stringMatching(/^[0-9a-f]{64}$/) },
+    'local:snippets/gone.sh': { review: true },
+  });
+});
+
+test('it is listed for review until root@pam approves it; another start records nothing again', async () => {
+  const listed = async () => (await usesToReview(services)).map(({ kind, id }) => `${kind} ${id}`);
+  expect(await listed()).toEqual([...['storage pool', 'mapping docs', 'hookscript local:snippets/hook.sh']]);
+  await approveScript(services, 'local:snippets/hook.sh');
+  const context = { ...services, node: 'pve1', author: 'root@pam' };
+  await updateDefinition(context, 'pool', { values: {}, remove: [] });
+  expect(await listed()).toEqual(['mapping docs']);
+  await recordExistingUses(services);
+  expect(await listed()).toEqual(['mapping docs']);
+});

@@ -1,0 +1,175 @@
+/**
+ * What was in use before approvals existed (config-store/documents/approvals.ts) goes on working: the first start records it. Storages,
+ * directory mappings and hook scripts are marked for review, since others than root may have chosen them; mount points
+ * always were root's.
+ */
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  changeApprovals,
+  type FolderApproval,
+  readApprovals,
+  type ScriptApproval,
+} from '../config-store/documents/approvals.ts';
+import {
+  closedFolders,
+  demandStorageFolders,
+  type Folder,
+  realFolder,
+  storageFolders,
+  topmost,
+} from '../storage/allowed-directories.ts';
+import { isWithin } from '../storage/relative-paths.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { scriptDigest } from './core/hookscript.ts';
+import { dirEntries, mappings } from './core/mappings.ts';
+
+/** A storage whose server does not answer must not keep the node from starting (ms). */
+const storagePatience = 5000;
+
+export async function recordExistingUses(services: GuestServices): Promise<void> {
+  const { store } = services;
+  if (readApprovals(store)) return;
+  const found = {
+    storageFolders: await storagesInUse(services),
+    guestFolders: await foldersOfGuests(services),
+    hookscripts: await scriptsInUse(services),
+  };
+  await changeApprovals(store, 'upgrade', () => found);
+}
+
+type FolderApprovals = Record<string, FolderApproval>;
+
+const approvalsOf = (folders: readonly Folder[], approval: FolderApproval): FolderApprovals =>
+  Object.fromEntries(topmost(folders).map((real) => [real, approval]));
+
+async function storagesInUse(services: GuestServices): Promise<FolderApprovals> {
+  const found: FolderApprovals = {};
+  for (const config of services.storage.configs()) {
+    // What leads into the node's own state has no approval, and ends with the upgrade.
+    const judged = demandStorageFolders(services, config).then(
+      () => storageFolders(config),
+      () => [],
+    );
+    const { path } = config.properties;
+    const folders = await inTime(judged, path === undefined ? [] : [{ path, real: path }]);
+    Object.assign(
+      found,
+      approvalsOf(await closedFolders(services, 'storageFolders', folders), { review: true }),
+    );
+  }
+  return found;
+}
+
+async function foldersOfGuests(services: GuestServices): Promise<FolderApprovals> {
+  const { store, settings } = services;
+  const closed = async (paths: readonly string[], approval: FolderApproval) => {
+    return approvalsOf(await closedFolders(services, 'guestFolders', await foldersAt(paths)), approval);
+  };
+  const mapped = mappings(store, 'dir').flatMap((one) => dirEntries(one, settings.node));
+  const mounted = configTexts(services).flatMap((text) =>
+    [...text.matchAll(/^(?:rootfs|mp\d+):\s*(?:volume=)?(\/[^,\s]+)/gm)].map((match) => match[1] ?? ''),
+  );
+  return {
+    ...(await closed(
+      mapped.map(({ path }) => path),
+      { review: true },
+    )),
+    ...(await closed(
+      mounted.filter((path) => !path.startsWith('/dev/')),
+      {},
+    )),
+  };
+}
+
+const foldersAt = (paths: readonly string[]): Promise<Folder[]> =>
+  Promise.all(
+    paths.map(async (path) => ({
+      path,
+      real: await inTime(
+        realFolder(path).catch(() => path),
+        path,
+      ),
+    })),
+  );
+
+/** A file system whose server is gone never answers. */
+const inTime = <T>(answer: Promise<T>, otherwise: T): Promise<T> =>
+  Promise.race([answer, sleep(storagePatience, otherwise, { ref: false })]);
+
+async function scriptsInUse(services: GuestServices): Promise<Record<string, ScriptApproval>> {
+  const named = configTexts(services).flatMap((text) =>
+    [...text.matchAll(/^hookscript:\s*(\S+)/gm)].map((match) => match[1] ?? ''),
+  );
+  const found: Record<string, ScriptApproval> = {};
+  for (const volid of new Set([...named, ...(await scriptsOwed(services))])) {
+    const sha256 = await inTime(scriptDigest(services, volid), undefined);
+    found[volid] = { review: true, ...(sha256 === undefined ? {} : { sha256 }) };
+  }
+  return found;
+}
+
+/** Scripts that wait for the end of a running guest, whose option may be gone. */
+async function scriptsOwed({ paths }: GuestServices): Promise<string[]> {
+  const found: string[] = [];
+  for (const folder of [paths.qemuRun, paths.lxcRun]) {
+    for (const name of await readdir(folder).catch(() => []))
+      if (name.endsWith('.hookscript')) found.push(await readFile(join(folder, name), 'utf8'));
+  }
+  return found;
+}
+
+export interface UseToReview {
+  readonly kind: 'storage' | 'mapping' | 'hookscript';
+  /** Name of the storage or mapping, volume id of the script. */
+  readonly id: string;
+  /** Folders outside the open roots; none for a script. */
+  readonly paths: readonly string[];
+  /** The command by which root approves it. */
+  readonly approve: string;
+}
+
+/** What is in use without anybody's approval, because it was there before approvals were. */
+export async function usesToReview(services: GuestServices): Promise<UseToReview[]> {
+  const { store, settings, storage } = services;
+  const approvals = readApprovals(store);
+  // The usual case, in which no storage has to be looked at.
+  const recorded: FolderApproval[] = [
+    ...Object.values(approvals?.storageFolders ?? {}),
+    ...Object.values(approvals?.guestFolders ?? {}),
+    ...Object.values(approvals?.hookscripts ?? {}),
+  ];
+  if (!recorded.some(({ review }) => review)) return [];
+  const marked = async (use: 'storageFolders' | 'guestFolders', folders: readonly Folder[]) => {
+    const closed = await closedFolders(services, use, folders);
+    const reviews = Object.entries(approvals?.[use] ?? {}).filter(([, { review }]) => review);
+    return reviews.map(([path]) => path).filter((path) => closed.some(({ real }) => isWithin(real, path)));
+  };
+  const found: UseToReview[] = [];
+  const add = (kind: UseToReview['kind'], id: string, paths: readonly string[], approve: string) => {
+    if (paths.length > 0 || kind === 'hookscript') found.push({ kind, id, paths, approve });
+  };
+  for (const config of storage.configs()) {
+    const paths = await marked('storageFolders', await storageFolders(config));
+    add('storage', config.storage, paths, `pvesm set ${config.storage}`);
+  }
+  for (const mapping of mappings(store, 'dir')) {
+    const entries = dirEntries(mapping, settings.node);
+    const paths = await marked('guestFolders', await foldersAt(entries.map(({ path }) => path)));
+    add('mapping', mapping.id, paths, `pvesh set /cluster/mapping/dir/${mapping.id}`);
+  }
+  for (const { path, text } of configDocuments(services)) {
+    const [, type, vmid] = /\/(qemu-server|lxc)\/(\d+)\.conf$/.exec(path) ?? [];
+    for (const [, volid = ''] of text.matchAll(/^hookscript:\s*(\S+)/gm)) {
+      if (!approvals?.hookscripts[volid]?.review || found.some(({ id }) => id === volid)) continue;
+      add('hookscript', volid, [], `${type === 'lxc' ? 'pct' : 'qm'} set ${vmid} --hookscript ${volid}`);
+    }
+  }
+  return found;
+}
+
+const configTexts = (services: GuestServices): string[] => configDocuments(services).map(({ text }) => text);
+
+const configDocuments = ({ store }: GuestServices): { path: string; text: string }[] =>
+  store.list('nodes/').filter(({ path }) => /\/(?:qemu-server|lxc)\/\d+\.conf$/.test(path));

@@ -1,0 +1,44 @@
+/**
+ * A running container's volumes as they are at one moment, kept by the storages while a clone or a backup is made of them. No
+ * document names these snapshots: they are gone when that is done.
+ */
+import type { TaskContext } from '../../../tasks/task.ts';
+import { tryReadGuest } from '../../core/copy/copy-undos.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { lxcKind } from '../kind.ts';
+import { whileHeld } from '../snapshot/hold.ts';
+import { containerSnapshots } from '../snapshot/operations.ts';
+import { snapshotVolumes } from '../snapshot/snapshot.ts';
+
+/** Removes such snapshots: `{ vmid, name }`. */
+export const dropMomentUndo = 'lxc.drop-moment';
+
+/** Runs `work` with snapshots of this name. The caller holds the container's lock. */
+export async function withMoment(
+  services: GuestServices,
+  vmid: number,
+  name: string,
+  disks: readonly GuestDisk[],
+  task: TaskContext,
+  work: (snapshot: string) => Promise<void>,
+): Promise<void> {
+  task.undo(dropMomentUndo, { vmid, name });
+  try {
+    await whileHeld(services, vmid, task, () => snapshotVolumes(services, disks, name));
+    await work(name);
+  } finally {
+    await drop(services, vmid, disks, name);
+  }
+}
+
+/** Undo: no error when there are none. */
+export async function dropMoment(services: GuestServices, vmid: number, name: string): Promise<void> {
+  const guest = tryReadGuest(services, lxcKind, vmid);
+  if (guest) await drop(services, vmid, lxcKind.disksOf(guest.file.properties), name);
+}
+
+const drop = (services: GuestServices, vmid: number, disks: readonly GuestDisk[], name: string) =>
+  containerSnapshots.withDisks(services, vmid, undefined, async ({ remove }) => {
+    for (const disk of disks) await remove(disk, name);
+  });

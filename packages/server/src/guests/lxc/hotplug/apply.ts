@@ -1,0 +1,86 @@
+/**
+ * Changes of a running container, key by key: resources by its control group, network devices and mount points by the
+ * kernel. What cannot be done now (features, names) waits in [PENDING] for the next start.
+ */
+import { msg } from '@ryokan/api/text.ts';
+import {
+  failed,
+  type Outcome,
+  type Problems,
+  problemsOf,
+  type Waiting,
+  waits,
+} from '../../core/config/hotplug-result.ts';
+import { noteWaiting } from '../../core/config/pending-reasons.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest, writeGuest } from '../../core/guest-store.ts';
+import { type LxcConfig, readLxcConfig } from '../config.ts';
+import { applyPending } from '../config-change.ts';
+import { lxcRunPaths } from '../run-paths.ts';
+import { changeMountPoint } from './mount-points.ts';
+import { changeNetDevice } from './net-devices.ts';
+import { changeResources, isResource } from './resources.ts';
+
+export const betweenStates = msg('lxc.betweenStates')`the container is starting or stopping`;
+
+export interface LiveChange {
+  readonly services: GuestServices;
+  readonly vmid: number;
+  readonly key: string;
+  /** Value that the running container has; undefined: none. */
+  readonly before: string | undefined;
+  /** Value that it is to have; undefined: the key goes. */
+  readonly after: string | undefined;
+  /** The whole configuration with this change. */
+  readonly config: LxcConfig;
+  readonly context: ChangeContext;
+}
+
+/**
+ * Carries out what waits under `keys` as far as that is possible now; never rejects for what the container or the
+ * kernel refuses. Resolves with what was tried and did not work. The caller holds the container's lock.
+ */
+export async function applyToRunning(
+  services: GuestServices,
+  vmid: number,
+  keys: readonly string[],
+  author: string,
+  context: ChangeContext,
+): Promise<Problems> {
+  const { store, settings, paths } = services;
+  const waiting: Record<string, Waiting> = {};
+  for (const key of keys) {
+    const guest = readGuest(store, 'lxc', settings.node, vmid);
+    const { properties, pending } = guest.file;
+    if (!(key in pending.properties) && !(key in pending.delete)) continue;
+    const next = applyPending(guest.file, key);
+    const { config } = readLxcConfig(next.properties);
+    const values = { before: properties[key], after: next.properties[key] };
+    const outcome = await tryChange({ services, vmid, key, ...values, config, context });
+    if (outcome === 'done') await writeGuest(store, guest, next, author);
+    else {
+      waiting[key] = outcome;
+      if (outcome.reason !== '')
+        context.log(
+          msg('guest.changeWaits')`${key}: applies after a restart of the guest: ${outcome.reason}`,
+        );
+    }
+  }
+  const { file } = readGuest(store, 'lxc', settings.node, vmid);
+  await noteWaiting(lxcRunPaths(paths, vmid).waiting, file, keys, waiting);
+  return problemsOf(waiting);
+}
+
+async function tryChange(change: LiveChange): Promise<Outcome> {
+  const { services, vmid, key, config } = change;
+  try {
+    if (isResource(key)) return await changeResources(services, vmid, config);
+    if (isNetDevice(key)) return await changeNetDevice(change);
+    return isMountPoint(key) ? await changeMountPoint(change) : waits('');
+  } catch (error) {
+    return failed(error);
+  }
+}
+
+const isMountPoint = (key: string): boolean => /^mp\d+$/.test(key);
+const isNetDevice = (key: string): boolean => /^net\d+$/.test(key);

@@ -1,0 +1,103 @@
+/** Network devices of a running container: plugged in, changed, taken out. */
+import { lxcNetFields } from '@ryokan/api/schema/lxc-config.ts';
+import { run } from '../../../host/process/exec.ts';
+import { guardNetDevice } from '../../../network/firewall/guard.ts';
+import { configureTap, removeTap, setTapLink } from '../../../network/tap.ts';
+import { moveIntoContainer, vethName } from '../../../network/veth.ts';
+import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
+import { differingFields } from '../../core/config/same-value.ts';
+import { startDhcpClient, stopDhcpClient } from '../dhcp-client.ts';
+import { initProcess } from '../lifecycle/process.ts';
+import {
+  firewallNetDevice,
+  makeNetDevice,
+  netDeviceIndex,
+  netDeviceSettings,
+  parseNetDevice,
+} from '../net-device.ts';
+import { betweenStates, type LiveChange } from './apply.ts';
+
+/** Addresses are the container's own affair: it takes those of its files when they are set up at the next start. */
+export async function changeNetDevice(change: LiveChange): Promise<Outcome> {
+  const { services, vmid, key, before, after } = change;
+  const init = initProcess(services.paths, vmid);
+  if (!init) return waits(betweenStates);
+  if (before !== undefined && after !== undefined && sameDevice(key, before, after)) {
+    await orBack(
+      () => adjust(change, init.pid, before, after),
+      () => adjust(change, init.pid, after, before),
+    );
+    return 'done';
+  }
+  stopDhcpClient(services.paths, vmid, key);
+  if (before !== undefined) await removeTap(vethName(vmid, netDeviceIndex(key)), services.paths.root);
+  await orBack(
+    () => plugIn(change, init.pid, after),
+    () => plugIn(change, init.pid, before),
+  );
+  return 'done';
+}
+
+/** Bridge, VLAN, limit, firewall and cable change without a new network device; addresses by the kernel. */
+function sameDevice(key: string, before: string, after: string): boolean {
+  const [old, next] = [parseNetDevice(key, before), parseNetDevice(key, after)];
+  const changed = differingFields(lxcNetFields, old, next);
+  const same = !changed.some((name) => ['name', 'hwaddr', 'mtu'].includes(name));
+  return same && old.bridge !== undefined && next.bridge !== undefined;
+}
+
+async function adjust(
+  { services, vmid, key, config, context }: LiveChange,
+  pid: number,
+  before: string,
+  after: string,
+): Promise<void> {
+  const [old, next] = [parseNetDevice(key, before), parseNetDevice(key, after)];
+  const name = vethName(vmid, netDeviceIndex(key));
+  await guardNetDevice(services, vmid, key, firewallNetDevice(vmid, key, after));
+  await configureTap(name, netDeviceSettings(next, next.bridge ?? ''));
+  await setTapLink(name, next.link_down !== true);
+  if (differingFields(lxcNetFields, old, next).some((field) => /^(ip|gw)6?$|^host-managed$/.test(field))) {
+    stopDhcpClient(services.paths, vmid, key);
+    await inContainer(pid, ['address', 'flush', 'dev', next.name, 'scope', 'global']);
+    await giveAddresses(pid, after, key);
+    startDhcpClient(services, vmid, { key, text: after, config }, context);
+  }
+}
+
+/** A new network device; none without `text`. */
+async function plugIn(
+  { services, vmid, key, config, context }: LiveChange,
+  pid: number,
+  text: string | undefined,
+): Promise<void> {
+  await guardNetDevice(services, vmid, key, firewallNetDevice(vmid, key, text));
+  const made = text === undefined ? undefined : await makeNetDevice(services, vmid, key, text);
+  if (!made || text === undefined) return;
+  const { name, hwaddr } = parseNetDevice(key, text);
+  try {
+    await moveIntoContainer(made.device, pid, { name, hwaddr });
+    await giveAddresses(pid, text, key);
+    startDhcpClient(services, vmid, { key, text, config }, context);
+  } catch (error) {
+    await removeTap(vethName(vmid, netDeviceIndex(key)), services.paths.root);
+    throw error;
+  }
+}
+
+/** Static addresses and gateways. */
+async function giveAddresses(pid: number, text: string, key: string): Promise<void> {
+  const { name, ip, gw, ip6, gw6 } = parseNetDevice(key, text);
+  for (const address of [ip, ip6]) {
+    if (address?.includes('/')) await inContainer(pid, ['address', 'replace', address, 'dev', name]);
+  }
+  for (const gateway of [gw, gw6]) {
+    if (gateway)
+      await inContainer(pid, ['route', 'replace', 'default', 'via', gateway, 'dev', name, 'onlink']);
+  }
+}
+
+/** The node's own `ip` in the container's network. */
+async function inContainer(pid: number, args: readonly string[]): Promise<void> {
+  await run('nsenter', ['--target', String(pid), '--net', 'ip', ...args], { timeout: 10_000 });
+}

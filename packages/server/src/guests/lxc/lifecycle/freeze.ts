@@ -1,0 +1,63 @@
+/** All processes of a container held, and let go on, by the kernel's freezer. */
+
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { containerCgroup } from '../cgroup.ts';
+import { containerLock, demandFree, demandRunning } from './power.ts';
+
+/** Lets a container go on: `{ vmid }`. */
+export const thawContainerUndo = 'lxc.thaw';
+
+const cgroupOf = ({ settings }: GuestServices, vmid: number) => containerCgroup(vmid, settings.controlGroup);
+
+/** What forbids a suspension, said before a task is made. */
+export function demandSuspendable(services: GuestServices, vmid: number): void {
+  demandFree(services, vmid);
+  demandRunning(services, vmid);
+  if (cgroupOf(services, vmid).frozen())
+    throw new RyokanError('state', msg('lxc.alreadySuspended')`CT ${vmid} is already suspended.`, {
+      context: { vmid },
+    });
+}
+
+export function demandResumable(services: GuestServices, vmid: number): void {
+  demandRunning(services, vmid);
+  if (!cgroupOf(services, vmid).frozen())
+    throw new RyokanError('state', msg('lxc.notSuspended')`CT ${vmid} is not suspended.`, {
+      context: { vmid },
+    });
+}
+
+export async function suspendContainer(
+  services: GuestServices,
+  vmid: number,
+  task: TaskContext,
+): Promise<void> {
+  await containerLock(services, vmid, task, async () => {
+    demandSuspendable(services, vmid);
+    task.undo(thawContainerUndo, { vmid });
+    try {
+      await cgroupOf(services, vmid).freeze(task.signal);
+    } catch (cause) {
+      task.signal.throwIfAborted();
+      throw new RyokanError(
+        'failed',
+        msg(
+          'lxc.suspendFailed',
+        )`CT ${vmid} could not be suspended. A process that waits for a disk cannot be frozen. Reason: ${textOf(cause)}`,
+        { cause, context: { vmid } },
+      );
+    }
+    task.keep();
+  });
+}
+
+export async function resumeContainer(
+  services: GuestServices,
+  vmid: number,
+  task: TaskContext,
+): Promise<void> {
+  await containerLock(services, vmid, task, async () => cgroupOf(services, vmid).thaw());
+}

@@ -1,0 +1,174 @@
+/** What a start makes on the node: volumes mounted in the container's namespace, network devices, rules. */
+
+import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { deviceFields, lxcDeviceKeys, lxcMountKeys, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
+import { run } from '../../../host/process/exec.ts';
+import { hostId, type IdRange } from '../../../host/process/user-namespace.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { containerCgroup } from '../cgroup.ts';
+import { featuresOf, fieldsOfKey, type LxcConfig } from '../config.ts';
+import { type LxcHost, lxcfsRoot, type PreparedMount, stage } from '../host-input.ts';
+import { makeNetDevice } from '../net-device.ts';
+import { lxcRunPaths } from '../run-paths.ts';
+import { seccompText } from '../seccomp.ts';
+import { ContainerTree } from '../setup/tree.ts';
+import { translateOwners } from '../volumes/idmapped-mounts.ts';
+import { type MountNamespace, makeReadOnly } from '../volumes/mount-namespace.ts';
+import { parseVolume, type VolumeValue } from '../volumes/volume-value.ts';
+import { keepAttributes, mountArguments } from '../volumes/volumes.ts';
+
+export interface ContainerStart {
+  readonly services: GuestServices;
+  readonly vmid: number;
+  readonly config: LxcConfig;
+  readonly ids: readonly IdRange[];
+  readonly namespace: MountNamespace;
+}
+
+/** Mounts the root file system; returns its path as the node reaches it. */
+export async function mountRoot({ services, config, ids, namespace }: ContainerStart): Promise<string> {
+  if (config.rootfs === undefined) {
+    throw new RyokanError('state', msg('lxc.noRootfs')`The container has no root file system (rootfs).`);
+  }
+  const target = namespace.folder('root');
+  const value = parseVolume('rootfs', config.rootfs);
+  await namespace.mount(await mountArguments({ services }, 'rootfs', value, target));
+  await translateOwners({ pid: namespace.pid, path: target, key: 'rootfs' }, ids, value.idmap);
+  return namespace.path(target);
+}
+
+/** Everything beyond the root file system. */
+export async function gatherHost(start: ContainerStart): Promise<LxcHost> {
+  const { services, vmid, config, ids } = start;
+  const { seccomp } = lxcRunPaths(services.paths, vmid);
+  const features = featuresOf(config);
+  writeFileSync(seccomp, seccompText({ keyctl: ids.length === 0 || features.keyctl === true }));
+  const mounts = await mountPoints(start);
+  const devices = await passDevices(start);
+  const netDevices = [];
+  for (const key of lxcNetKeys) {
+    const text = config[key];
+    const netDevice = text === undefined ? undefined : await makeNetDevice(services, vmid, key, text);
+    if (netDevice) netDevices.push(netDevice);
+  }
+  const cgroup = containerCgroup(vmid, services.settings.controlGroup);
+  const cpus = chosenCpus(config.cores, vmid);
+  return {
+    vmid,
+    cgroup: cgroup.name,
+    cgroupVersion: cgroup.version,
+    countsSwap: cgroup.countsSwap,
+    ...(cpus === undefined ? {} : { cpus }),
+    ids,
+    mounts: [...mounts, ...devices.mounts],
+    netDevices,
+    devices: devices.rules,
+    lxcfs: lxcfsFiles(),
+    seccomp,
+    apparmor: readTextIfPresent('/sys/module/apparmor/parameters/enabled')?.trim() === 'Y',
+  };
+}
+
+async function mountPoints({ services, config, ids, namespace }: ContainerStart): Promise<PreparedMount[]> {
+  const prepared: PreparedMount[] = [];
+  const depth = ({ value }: { value: VolumeValue }) => (value.mp ?? '/').split('/').filter(Boolean).length;
+  const values = lxcMountKeys.flatMap((key) => {
+    const text = config[key];
+    return text === undefined ? [] : [{ key, value: parseVolume(key, text) }];
+  });
+  // A mount point below another one has to be mounted behind it.
+  for (const { key, value } of values.sort((a, b) => depth(a) - depth(b))) {
+    const source = namespace.folder(key);
+    await namespace.mount(await mountArguments({ services }, key, value, source));
+    await translateOwners({ pid: namespace.pid, path: source, key }, ids, value.idmap);
+    if (value.keepattrs && !value.ro) {
+      const path = value.mp ?? '/';
+      const outer = prepared.findLast(({ target }) => path.startsWith(join(target, '/')));
+      const tree = new ContainerTree(namespace.path(outer?.source ?? `${stage}/root`), ids);
+      await keepAttributes(tree, path.slice((outer?.target ?? '').length), namespace.path(source));
+    }
+    if (value.ro) await makeReadOnly(namespace.pid, source);
+    prepared.push({
+      source,
+      target: value.mp ?? '/',
+      kind: 'dir',
+      options: value.ro ? ['ro'] : [],
+    });
+  }
+  return prepared;
+}
+
+/**
+ * Devices of the node: nodes of their own on the container's stage, with the owner that the configuration names, so
+ * that the node's own device keeps its rights.
+ */
+async function passDevices({
+  config,
+  ids,
+  namespace,
+}: ContainerStart): Promise<{ mounts: PreparedMount[]; rules: string[] }> {
+  const mounts: PreparedMount[] = [];
+  const rules: string[] = [];
+  for (const key of lxcDeviceKeys) {
+    const text = config[key];
+    if (text === undefined) continue;
+    const device = fieldsOfKey(deviceFields, key, text);
+    const path = device.path ?? '';
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (!stats?.isCharacterDevice() && !stats?.isBlockDevice())
+      throw new RyokanError(
+        'not-found',
+        msg('lxc.noDevice')`${key}: '${path}' is not a device of this node.`,
+        { context: { key } },
+      );
+    const type = stats.isBlockDevice() ? 'b' : 'c';
+    const [major, minor] = deviceNumbers(stats.rdev);
+    const source = `${namespace.folder(`${key}.d`)}/${key}`;
+    const node = namespace.path(source);
+    await run('mknod', ['--mode', device.mode ?? '0660', node, type, String(major), String(minor)]);
+    const [uid, gid] = [hostId(ids, device.uid ?? 0, 'user'), hostId(ids, device.gid ?? 0, 'group')];
+    await run('chown', [`${uid ?? 0}:${gid ?? 0}`, node]);
+    const readOnly = device['deny-write'] === true;
+    mounts.push({ source, target: path, kind: 'file', options: readOnly ? ['ro'] : [] });
+    rules.push(`${type} ${major}:${minor} ${readOnly ? 'r' : 'rw'}m`);
+  }
+  return { mounts, rules };
+}
+
+/** Major and minor number of a device in the form of stat(2) on Linux. */
+function deviceNumbers(rdev: number): [number, number] {
+  const value = BigInt(rdev);
+  const major = ((value >> 8n) & 0xfffn) | ((value >> 32n) & 0xfffff000n);
+  const minor = (value & 0xffn) | ((value >> 12n) & 0xffffff00n);
+  return [Number(major), Number(minor)];
+}
+
+/** CPUs for a container of so many cores: those of neighbours differ, so that they do not all sit on the first ones. */
+export function chosenCpus(
+  cores: number | undefined,
+  vmid: number,
+  present = availableParallelism(),
+): string | undefined {
+  if (cores === undefined || cores >= present) return undefined;
+  const first = (vmid * cores) % present;
+  const chosen = Array.from({ length: cores }, (_, i) => (first + i) % present);
+  return chosen.sort((a, b) => a - b).join(',');
+}
+
+/** What a running lxcfs (guests/lxc/lxcfs.ts) offers: /proc files, and CPUs in /sys. */
+function lxcfsFiles(): string[] {
+  const proc = join(lxcfsRoot, 'proc');
+  if (!existsSync(proc)) return [];
+  const cpus = '/sys/devices/system/cpu/online';
+  return [
+    ...readdirSync(proc)
+      .sort()
+      .map((name) => `/proc/${name}`),
+    ...(existsSync(join(lxcfsRoot, cpus)) ? [cpus] : []),
+  ];
+}

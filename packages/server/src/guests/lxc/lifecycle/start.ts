@@ -1,0 +1,207 @@
+/** Starting a container: mount its volumes in a namespace of their own, set it up inside, let LXC run it there. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
+import { claimPidFile } from '../../../host/process/pidfile.ts';
+import { adoptReplica } from '../../../replication/target/promote.ts';
+import { demandNoBase } from '../../core/copy/base-volume.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { demandUnlocked, readGuest } from '../../core/guest-store.ts';
+import { containerStartGroup, guardedStart, haGuests, removeStartGroup } from '../../core/ha-start.ts';
+import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
+import { guestEnded } from '../../core/on-exit.ts';
+import { demandOnlyCopy, storeForStart } from '../../core/start-without-quorum.ts';
+import { featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
+import { applyPending, droppedVolumes, namesAnywhere } from '../config-change.ts';
+import { startDhcpClients } from '../dhcp-client.ts';
+import type { LxcHost } from '../host-input.ts';
+import { allowIds, idRanges } from '../ids.ts';
+import { lxcKind } from '../kind.ts';
+import { logSize, rotateLog } from '../log.ts';
+import { lxcText } from '../lxc-config.ts';
+import { ensureLxcfs } from '../lxcfs.ts';
+import { protectNetDevices } from '../net-device.ts';
+import { lxcRunPaths } from '../run-paths.ts';
+import { MountNamespace } from '../volumes/mount-namespace.ts';
+import { removeVolumes } from '../volumes/owned-volumes.ts';
+import { hasLeftovers, isRunning, lastWords } from './process.ts';
+import { setUpInside } from './run-setup.ts';
+import { type ContainerStart, gatherHost, mountRoot } from './start-host.ts';
+
+export interface StartOptions {
+  readonly skiplock?: boolean | undefined;
+  readonly debug?: boolean | undefined;
+  /** A person has confirmed that the container runs nowhere else, see guests/core/start-without-quorum.ts. */
+  readonly withoutQuorum?: boolean | undefined;
+}
+
+/** The caller holds the container's lock. Rejects when it runs already. */
+export async function startContainer(
+  services: GuestServices,
+  vmid: number,
+  options: StartOptions,
+  context: ChangeContext,
+): Promise<void> {
+  demandStartable(services, vmid, options.skiplock === true);
+  await demandOnlyCopy(services, lxcKind, vmid, options.withoutQuorum === true);
+  await adoptReplica(services, vmid, context);
+  const config = await configForStart(services, vmid, options, context);
+  // What an earlier run left when the machine or the daemon went down.
+  if (hasLeftovers(services.paths, vmid)) await guestEnded(services, lxcKind, vmid, context);
+  await preStart(services, vmid, context);
+  context.undo('lxc.clean-up', { vmid });
+  const ids = idRanges(config);
+  allowIds(ids);
+  await ensureLxcfs(services);
+  const run = lxcRunPaths(services.paths, vmid);
+  mkdirSync(run.folder, { recursive: true, mode: 0o700 });
+  const groups = haGuests(services.store).has(vmid) ? containerStartGroup(services, vmid) : [];
+  const guard = await guardedStart(services, lxcKind, vmid, groups);
+  const command = lxcCommand(services, vmid, config);
+  const namespace = await MountNamespace.open(command, services.paths.lxcRun, guard);
+  try {
+    const start: ContainerStart = { services, vmid, config, ids, namespace };
+    const root = await mountRoot(start);
+    await setUpInside({ vmid, root, ids, config, log: (line) => context.log(line) });
+    await protectNetDevices(services, vmid, config);
+    const host = await gatherHost(start);
+    for (const note of notes(config, host)) context.log(note);
+    writeFileSync(run.config, lxcText(config, host), { mode: 0o600 });
+    await scheduleStopHook(services, vmid);
+    await runLxc(services, vmid, namespace, context);
+    startDhcpClients(services, vmid, config, context);
+  } finally {
+    namespace.close();
+    removeStartGroup(groups);
+  }
+  await postStart(services, vmid, context);
+}
+
+/** What forbids a start, said before a task is made. */
+export function demandStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
+  const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
+  if (file.properties.template === '1') {
+    throw new RyokanError(
+      'state',
+      msg(
+        'lxc.startTemplate',
+      )`you can't start a CT if it's a template. Clone CT ${vmid} and start the clone.`,
+    );
+  }
+  demandNoBase(lxcKind, vmid, file.properties);
+  if (!skiplock) demandUnlocked(file.properties, 'lxc');
+  if (isRunning(services.paths, vmid) && !isBeingStopped(services, vmid))
+    throw new RyokanError('state', msg('lxc.alreadyRunning')`CT ${vmid} already running`);
+}
+
+/** A task that ends it holds its lock: a start behind that waits for it. */
+function isBeingStopped(services: GuestServices, vmid: number): boolean {
+  return /:vz(?:stop|shutdown):/.test(services.locks.holder(`lxc-${vmid}`) ?? '');
+}
+
+/** The configuration with pending changes carried out and stored. */
+async function configForStart(
+  services: GuestServices,
+  vmid: number,
+  options: StartOptions,
+  context: ChangeContext,
+): Promise<LxcConfig> {
+  const { store, settings } = services;
+  const stored = readGuest(store, 'lxc', settings.node, vmid);
+  const guest = await storeForStart(services, stored, applyPending(stored.file), (line) =>
+    context.warn(line),
+  );
+  const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
+  await removeVolumes(
+    services,
+    vmid,
+    dropped.filter((volid) => !namesAnywhere(guest.file, volid)),
+    context,
+  );
+  const config = requireLxcConfig(guest.file.properties, vmid);
+  return options.debug ? { ...config, debug: true } : config;
+}
+
+/** What the container has to do without, or what its owner should know. */
+function notes(config: LxcConfig, host: LxcHost): AnyText[] {
+  return [
+    ...(host.ids.length > 0
+      ? []
+      : [
+          msg(
+            'lxc.isPrivileged',
+          )`the container is privileged: root in the container is also root on this node`,
+        ]),
+    ...(host.apparmor
+      ? []
+      : [
+          msg(
+            'lxc.noAppArmor',
+          )`the kernel of this node has no AppArmor: the container runs without a profile`,
+        ]),
+    ...(host.lxcfs.length > 0
+      ? []
+      : [
+          msg(
+            'lxc.noLxcfs',
+          )`lxcfs is not running: free and uptime in the container show the values of the node (apt install lxcfs; systemctl start lxcfs)`,
+        ]),
+    ...(featuresOf(config).mknod
+      ? [msg('lxc.noMknod')`features: mknod is not supported; pass devices through with dev0, dev1, …`]
+      : []),
+    ...(host.countsSwap
+      ? []
+      : [
+          msg(
+            'lxc.noSwapLimit',
+          )`swap: the kernel of this node does not account for swap; the limit has no effect`,
+        ]),
+  ];
+}
+
+/** LXC in the background: it returns when the container's init runs, or with an error. */
+function lxcCommand(services: GuestServices, vmid: number, config: LxcConfig): string[] {
+  const run = lxcRunPaths(services.paths, vmid);
+  return [
+    ...['lxc-start', '--name', String(vmid), '--lxcpath', services.paths.lxcRun, '--rcfile', run.config],
+    ...['--daemon', '--pidfile', run.monitorPid],
+    ...['--logfile', run.log, '--logpriority', config.debug ? 'TRACE' : 'WARN'],
+  ];
+}
+
+async function runLxc(
+  services: GuestServices,
+  vmid: number,
+  namespace: MountNamespace,
+  context: ChangeContext,
+): Promise<void> {
+  const run = lxcRunPaths(services.paths, vmid);
+  rotateLog(run.log);
+  const logStart = logSize(run.log);
+  const { code, words } = await namespace.become(context.signal);
+  const pid = Number(readTextIfPresent(run.monitorPid)?.trim());
+  if (code !== 0 || !(pid > 0)) {
+    const reason = lastWords(services.paths, vmid, logStart) || words.trim().split('\n')[0];
+    throw new RyokanError(
+      'failed',
+      msg('lxc.startFailed')`start failed: ${reason || `lxc-start exited with code ${code}`}`,
+      {
+        context: { vmid },
+      },
+    );
+  }
+  try {
+    claimPidFile(run.pid, pid);
+  } catch (cause) {
+    const reason = lastWords(services.paths, vmid, logStart);
+    throw new RyokanError(
+      'failed',
+      msg('lxc.exitedAtStart')`The container exited right after its start: ${reason || textOf(cause)}`,
+      {
+        cause,
+        context: { vmid },
+      },
+    );
+  }
+}

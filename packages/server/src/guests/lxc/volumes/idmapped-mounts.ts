@@ -1,0 +1,123 @@
+/**
+ * Owners of files on a mount point (`idmap`): the ids on the disk are translated by the mount, so that several containers,
+ * or a container and the node, see the same files as their own. mount_setattr(2), which no program of Debian 12 calls.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ExecError, run } from '../../../host/process/exec.ts';
+import {
+  hostId,
+  type IdKind,
+  type IdRange,
+  rangesOf,
+  withUserNamespace,
+} from '../../../host/process/user-namespace.ts';
+import { systemCalls } from '../hotplug/move-mount.ts';
+
+/**
+ * Which ids on the disk become which ids of the node. `idmap` is `passthrough` (the disk has the container's own ids), or
+ * exceptions `u:CONTAINER:DISK:COUNT;g:…`; all others are on the disk as without it. `ids`: those of the container.
+ */
+export function mountIds(ids: readonly IdRange[], idmap: string): IdRange[] {
+  if (idmap === 'passthrough') return [...ids];
+  const exceptions = idmap.split(';').map((entry) => {
+    const [letter, container = 0, disk = 0, count = 0] = entry
+      .split(':')
+      .map((part, i) => (i ? Number(part) : part));
+    return { kind: letter === 'u' ? 'user' : 'group', container: +container, disk: +disk, count: +count };
+  });
+  return (['user', 'group'] as const).flatMap((kind) =>
+    rangesOf(ids, kind).flatMap((range) =>
+      translated(
+        range,
+        exceptions.filter((one) => one.kind === kind),
+        kind,
+      ),
+    ),
+  );
+}
+
+/** Where the container's root is on a disk with this option, for the owner of a new file system. */
+export function rootOnDisk(ids: readonly IdRange[], idmap: string | undefined): readonly IdRange[] {
+  if (idmap === undefined || ids.length === 0) return ids;
+  const onDisk = mountIds(ids, idmap);
+  return (['user', 'group'] as const).flatMap((kind) => {
+    const root = hostId(ids, 0, kind);
+    const range = rangesOf(onDisk, kind).find(
+      ({ host, count }) => root !== undefined && root >= host && root < host + count,
+    );
+    return range && root !== undefined
+      ? [{ container: 0, host: range.container + root - range.host, count: 1, kind }]
+      : [];
+  });
+}
+
+interface Exception {
+  readonly container: number;
+  readonly disk: number;
+  readonly count: number;
+}
+
+/** Cuts a range where an exception begins or ends; each piece is then wholly inside one, or outside all. */
+function translated(range: IdRange, exceptions: readonly Exception[], kind: IdKind): IdRange[] {
+  const end = range.container + range.count;
+  const borders = exceptions.flatMap(({ container, count }) => [container, container + count]);
+  const cuts = [...new Set([range.container, end, ...borders])]
+    .filter((cut) => cut >= range.container && cut <= end)
+    .sort((a, b) => a - b);
+  return cuts.slice(0, -1).map((from, i) => {
+    const host = range.host + from - range.container;
+    const inside = exceptions.find((one) => from >= one.container && from < one.container + one.count);
+    const disk = inside ? inside.disk + from - inside.container : host;
+    return { container: disk, host, count: (cuts[i + 1] ?? end) - from, kind };
+  });
+}
+
+const openTree = 428;
+const moveMount = 429;
+const mountSetattr = 442;
+
+/**
+ * The kernel translates ids only for a mount that nobody sees yet: a copy takes the place of the first one. Arguments:
+ * numbers of setns and umount2, a process in whose namespace it is mounted, the path. File 3: the user namespace.
+ */
+const translate = String.raw`
+use strict;
+my ($setns, $umount2, $pid, $path) = @ARGV;
+$_ += 0 for ($setns, $umount2);
+my ($here, $recursive, $empty_path, $clone, $cloexec) = (-100, 0x8000, 0x1000, 1, 0x80000);
+open(my $ns, '<', "/proc/$pid/ns/mnt") or die "$!\n";
+syscall($setns, fileno($ns), 0x20000) == 0 or die "setns: $!\n";
+my $tree = syscall(${openTree}, $here, $path, $clone | $cloexec | $recursive);
+die "open_tree: $!\n" if $tree < 0;
+my ($none, $attributes) = ('', pack('Q4', 0x100000, 0, 0, 3));
+syscall(${mountSetattr}, $tree, $none, $empty_path | $recursive, $attributes, length $attributes) == 0 or die "mount_setattr: $!\n";
+syscall($umount2, $path, 2) == 0 or die "umount: $!\n";
+syscall(${moveMount}, $tree, $none, $here, $path, 4) == 0 or die "move_mount: $!\n";
+`;
+
+/** Translates the owners of what is mounted at `path` in the mount namespace of `pid`. */
+export async function translateOwners(
+  { pid, path, key }: { readonly pid: number; readonly path: string; readonly key: string },
+  ids: readonly IdRange[],
+  idmap: string | undefined,
+): Promise<void> {
+  // A privileged container has the ids of the node: there is nothing to translate from.
+  if (idmap === undefined || ids.length === 0) return;
+  const { setns, umount2 } = systemCalls();
+  const args = ['-e', translate, '--', ...[setns, umount2, pid].map(String), path];
+  try {
+    await withUserNamespace(mountIds(ids, idmap), (namespace) =>
+      run('/usr/bin/perl', args, { files: [namespace], timeout: 30_000 }),
+    );
+  } catch (cause) {
+    const reason = cause instanceof ExecError ? cause.stderr.trim() : String(cause);
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'lxc.idmapFailed',
+      )`${key}: the owners of its files cannot be translated by 'idmap' (${reason}). Its file system may not support that; remove the option.`,
+      { cause, context: { key } },
+    );
+  }
+}

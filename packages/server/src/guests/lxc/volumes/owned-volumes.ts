@@ -1,0 +1,45 @@
+/** The volumes that belong to a container: which they are, and how they go. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import { allProperties } from '../../core/config/config-change.ts';
+import type { GuestConfigFile } from '../../core/config/config-file.ts';
+import { settleCopyUndo } from '../../core/copy/undo-names.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { isVolumeKey, volumeOf } from '../config-change.ts';
+
+/** Volume ids that the document names anywhere and that are the container's own. */
+export function ownVolumes(vmid: number, file: GuestConfigFile): string[] {
+  const named = allProperties(file)
+    .flatMap((properties) => Object.entries(properties))
+    .filter(([key]) => isVolumeKey(key))
+    .flatMap(([key, text]) => volumeOf(key, text) ?? []);
+  const own = new RegExp(`(^|/)(vm|base|subvol|basevol)-${vmid}-`);
+  return [...new Set(named)].filter((volid) => own.test(parseVolumeId(volid).name));
+}
+
+/** Removes volumes that a change has dropped, as far as they are the container's own. Its document is written by then. */
+export async function removeVolumes(
+  services: GuestServices,
+  vmid: number,
+  volids: Iterable<string>,
+  context: Pick<ChangeContext, 'log' | 'warn' | 'undo'>,
+): Promise<void> {
+  const own: string[] = [];
+  for (const volid of new Set(volids)) {
+    const volume = await services.storage.info(volid).catch((error: unknown) => {
+      if (error instanceof RyokanError && error.code === 'not-found')
+        context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
+      else throw error;
+      return undefined;
+    });
+    if (volume?.vmid === vmid && !rehearsed(`removes the volume '${volid}'`)) own.push(volid);
+  }
+  for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
+  for (const volid of own) {
+    await services.storage.remove(volid);
+    context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
+  }
+}

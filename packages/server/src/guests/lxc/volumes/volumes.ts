@@ -1,0 +1,207 @@
+/** Volumes of a container: made for `storage:size` with a file system, checked when they exist already, mounted. */
+import { statSync } from 'node:fs';
+import { chmod, chown } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { rehearsed } from '../../../config-store/dry-run.ts';
+import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
+import { demandGuestFolder, grantGuestFolder } from '../../../storage/allowed-directories.ts';
+import type { StorageCapabilities } from '../../../storage/driver.ts';
+import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { formatSize } from '../../core/config/disk-size.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import type { ContainerTree } from '../setup/tree.ts';
+import { fileSystemOf, makeFileSystem, mountOptions } from './file-system.ts';
+import { demandNotForeign } from './foreign-use.ts';
+import { rootOnDisk } from './idmapped-mounts.ts';
+import { formatVolume, newVolumeRequest, parseVolume, type VolumeValue, volumeKind } from './volume-value.ts';
+
+/** The owner of the volumes. */
+export interface VolumeOwner {
+  readonly services: GuestServices;
+  readonly vmid: number;
+  readonly ids: readonly IdRange[];
+}
+
+/** Turns a value as given by a caller into the one that is stored: makes the volume that it asks for, or checks it. */
+export async function prepareVolume(
+  owner: VolumeOwner,
+  key: string,
+  text: string,
+  context: ChangeContext,
+): Promise<string> {
+  const value = parseVolume(key, text);
+  const request = newVolumeRequest(value);
+  if (request && rehearsed(`makes a volume of ${request.gib} GiB on storage '${request.storage}' (${key})`))
+    return text;
+  if (request) return formatVolume(key, await makeVolume(owner, key, value, request, context));
+  if (volumeKind(value) === 'bind') {
+    // The rights have been checked: nobody but root@pam names folders of the node.
+    await grantGuestFolder(owner.services, value.volume, 'root@pam');
+    return formatVolume(key, demandFolder(key, value));
+  }
+  if (volumeKind(value) === 'device') return formatVolume(key, value);
+  return formatVolume(key, await checkVolume(owner, key, value));
+}
+
+function demandFolder(key: string, value: VolumeValue): VolumeValue {
+  const { volume, size: _size, ...rest } = value;
+  if (value.quota) throw noQuota(key, 'a directory of the node');
+  return { volume, ...rest };
+}
+
+const noQuota = (key: string, where: string) =>
+  new RyokanError(
+    'parameter',
+    msg('lxc.noQuota')`${key}: user quotas are not supported on ${where}. Remove the option 'quota'.`,
+  );
+
+async function makeVolume(
+  { services, vmid, ids }: VolumeOwner,
+  key: string,
+  value: VolumeValue,
+  request: { storage: string; gib: number },
+  context: ChangeContext,
+): Promise<VolumeValue> {
+  const { storage } = services;
+  storage.demandContent(request.storage, 'rootdir');
+  const { capabilities } = await storage.driver(request.storage);
+  const format = containerFormat(capabilities);
+  if (format === undefined) {
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'lxc.storageNotMountable',
+      )`${key}: volumes of the storage '${request.storage}' cannot be mounted on this node. Choose another storage.`,
+    );
+  }
+  // Whole MiB: what a person reads in the configuration.
+  const size = Math.ceil(request.gib * 1024) * 1024 ** 2;
+  if (size <= 0 && format === 'raw') {
+    throw new RyokanError(
+      'parameter',
+      msg(
+        'lxc.sizeMissing',
+      )`${key}: specify the size of the new volume in GiB. Example: ${request.storage}:8`,
+    );
+  }
+  if (value.quota && format === 'subvol') throw noQuota(key, 'a subvolume');
+  const volid = await storage.allocate(request.storage, {
+    vmid,
+    format,
+    size,
+    onStaged: (path) => context.undo(stagedFileUndo, { path }),
+    onPlaced: (placed) => {
+      context.undo('volume.remove', { volid: placed });
+      context.log(msg('storage.volumeCreated')`created volume '${placed}'`);
+    },
+  });
+  await makeTree(await storage.path(volid), format, rootOnDisk(ids, value.idmap));
+  // Where nothing can limit a subvolume it has no size, whatever was asked for.
+  const made = await storage.info(volid);
+  if (made.size < size)
+    context.warn(
+      msg(
+        'lxc.sizeNotLimited',
+      )`${key}: storage '${request.storage}' does not support quotas; the size of the volume is not limited`,
+    );
+  return { ...value, volume: volid, size: formatSize(made.size) };
+}
+
+/** The format of new volumes of containers on a storage: one that this node can mount. Undefined when there is none. */
+export function containerFormat({
+  imageFormats,
+  localPath,
+}: Pick<StorageCapabilities, 'imageFormats' | 'localPath'>): 'subvol' | 'raw' | undefined {
+  return localPath ? (['subvol', 'raw'] as const).find((one) => imageFormats.includes(one)) : undefined;
+}
+
+/** Makes an empty tree whose root folder belongs to the container's root. */
+export async function makeTree(
+  path: string,
+  format: 'raw' | 'subvol',
+  ids: readonly IdRange[],
+): Promise<void> {
+  const root = rootOwner(ids) ?? { uid: 0, gid: 0 };
+  if (format === 'raw') return makeFileSystem(path, root);
+  await chmod(path, 0o755);
+  await chown(path, root.uid, root.gid);
+}
+
+/** `keepattrs`: what is mounted gets owner and mode of the directory that it covers, when that is there. */
+export async function keepAttributes(tree: ContainerTree, directory: string, mounted: string): Promise<void> {
+  const covered = tree.attributes(directory);
+  if (!covered) return;
+  await chown(mounted, covered.uid, covered.gid);
+  await chmod(mounted, covered.mode);
+}
+
+async function checkVolume(
+  { services, vmid }: VolumeOwner,
+  key: string,
+  value: VolumeValue,
+): Promise<VolumeValue> {
+  const volume = await services.storage.info(value.volume);
+  if (volume.content !== 'rootdir' && volume.content !== 'images') {
+    throw new RyokanError(
+      'parameter',
+      msg(
+        'lxc.wrongContent',
+      )`${key}: '${value.volume}' has the content type '${volume.content}' and cannot be used as a disk of a container.`,
+    );
+  }
+  if (volume.format !== 'raw' && volume.format !== 'subvol') {
+    throw new RyokanError(
+      'parameter',
+      msg(
+        'lxc.wrongFormat',
+      )`${key}: '${value.volume}' is a ${volume.format} image. Containers support raw images and subvolumes only.`,
+    );
+  }
+  if (volume.vmid !== vmid) {
+    throw new RyokanError(
+      'parameter',
+      msg('lxc.foreignVolume')`${key}: '${value.volume}' belongs to guest ${volume.vmid ?? 'unknown'}.`,
+    );
+  }
+  if (value.quota && volume.format === 'subvol') throw noQuota(key, 'a subvolume');
+  return { ...value, size: formatSize(volume.size) };
+}
+
+/**
+ * Arguments of mount(8) that mount a value on `target`. Device nodes on a volume mean nothing, unless it is the root
+ * file system of a privileged container.
+ */
+export async function mountArguments(
+  { services }: Pick<VolumeOwner, 'services'>,
+  key: string,
+  value: VolumeValue,
+  target: string,
+): Promise<string[]> {
+  const kind = volumeKind(value);
+  const path =
+    kind === 'volume'
+      ? await services.storage.path(value.volume)
+      : kind === 'bind'
+        ? await demandGuestFolder(services, value.volume)
+        : value.volume;
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (!stats)
+    throw new RyokanError('not-found', msg('lxc.volumeMissing')`${key}: '${value.volume}' does not exist`, {
+      context: { key },
+    });
+  const options = (value.mountoptions ?? '').split(';').filter(Boolean);
+  if (stats.isDirectory()) {
+    if (value.ro) options.push('ro');
+    // Of a directory of the node also what is mounted in it.
+    const bind = kind === 'bind' ? '--rbind' : '--bind';
+    return [bind, ...(options.length > 0 ? ['-o', options.join(',')] : []), path, target];
+  }
+  options.push(...mountOptions(await fileSystemOf(path), value));
+  if (value.ro) options.push('ro');
+  if (stats.isFile()) {
+    await demandNotForeign(path, services.paths.lxcRun);
+    options.push('loop');
+  }
+  return [...(options.length > 0 ? ['-o', options.join(',')] : []), path, target];
+}

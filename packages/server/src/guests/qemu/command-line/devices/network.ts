@@ -1,0 +1,116 @@
+/** Network devices. */
+
+import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { optionOf } from '../../config.ts';
+import type { Arguments, DeviceSink } from '../arguments.ts';
+import { cannot, type Guest, notProvided } from '../context.ts';
+import { isAtLeast } from '../machine-version.ts';
+import { pciPlace } from './pci-addresses.ts';
+
+export function addNetwork(guest: Guest, args: Arguments): void {
+  for (const key of qemuNetKeys) {
+    const net = optionOf(guest.config, key, qemuNetFields);
+    if (net) addNetDevice(guest, key, net, args);
+  }
+}
+
+/** A network device with its backend, whether the guest starts or runs. */
+export function addNetDevice(guest: Guest, key: string, net: QemuNet, args: DeviceSink): void {
+  const several = (net.queues ?? 0) > (guest.hardware === 1 ? 0 : 1);
+  const queues = net.model === 'virtio' && several ? net.queues : undefined;
+  addBackend(guest, key, net, queues, args);
+  addFrontend(guest, key, net, queues, args);
+}
+
+function addBackend(
+  guest: Guest,
+  key: string,
+  net: QemuNet,
+  queues: number | undefined,
+  args: DeviceSink,
+): void {
+  if (net.bridge === undefined) {
+    // NAT inside QEMU: the guest reaches out, nobody reaches in.
+    args.netdev('user', { id: key, hostname: guest.config.name });
+    return;
+  }
+  const tap = guest.host.taps[key];
+  if (!tap) throw notProvided(key, `a tap device on '${net.bridge}'`);
+  args.netdev('tap', {
+    id: key,
+    ifname: tap.ifname,
+    script: 'no',
+    downscript: 'no',
+    vhost: net.model === 'virtio' && tap.vhost ? true : undefined,
+    queues,
+  });
+}
+
+function addFrontend(
+  guest: Guest,
+  key: string,
+  net: QemuNet,
+  queues: number | undefined,
+  args: DeviceSink,
+): void {
+  if (net.macaddr === undefined)
+    throw cannot(key, msg('qemu.noMac')`macaddr is missing; save the network device again to get one`);
+  const isa = net.model === 'ne2k_isa';
+  const virtio = net.model === 'virtio';
+  args.device(virtio ? 'virtio-net-pci' : net.model, {
+    id: key,
+    netdev: key,
+    mac: net.macaddr,
+    ...(isa ? {} : pciPlace(guest, key)),
+    bootindex: isa ? undefined : guest.boot.get(key),
+    ...(virtio ? virtioProperties(guest, key, net, queues) : {}),
+  });
+}
+
+function virtioProperties(guest: Guest, key: string, net: QemuNet, queues: number | undefined) {
+  const larger = guest.hardware === 1 || isAtLeast(guest.version, 7, 1);
+  return {
+    mq: queues ? true : undefined,
+    // Two for each queue, one for configuration changes, one for the control queue.
+    vectors: queues ? 2 * queues + 2 : undefined,
+    packed: queues && guest.hardware === 2 && larger ? true : undefined,
+    // Larger rings lose fewer packets in bursts; 256 is the most that a tap takes for sending.
+    ...(larger ? { rx_queue_size: 1024, tx_queue_size: 256 } : {}),
+    host_mtu: toldMtu(guest, key, net),
+  };
+}
+
+/**
+ * The MTU that the network device tells the guest. Newer machines always tell one, as its place in the device
+ * is part of the hardware.
+ */
+function toldMtu(guest: Guest, key: string, net: QemuNet): number | undefined {
+  const saved = guest.host.savedMtus?.[key];
+  if (saved !== undefined) return saved === 0 ? undefined : saved;
+  const mtu = netDeviceMtu(guest, key, net);
+  if (guest.hardware === 1 || isAtLeast(guest.version, 10, 0, 1)) return mtu;
+  return mtu === usualMtu ? undefined : mtu;
+}
+
+const usualMtu = 1500;
+
+/** Nothing and 1 mean "as the bridge". */
+function netDeviceMtu(guest: Guest, key: string, net: QemuNet): number | undefined {
+  if (net.mtu === undefined && guest.hardware === 1) return undefined;
+  const bridge = guest.host.taps[key]?.bridgeMtu;
+  if (net.mtu === undefined || net.mtu === 1) return bridge;
+  // Smallest MTU of IPv4 hosts, which is also what virtio demands.
+  if (net.mtu < 576)
+    throw cannot(key, msg('qemu.smallMtu')`mtu=${net.mtu} is below 576 (1 means that of the bridge)`);
+  if (bridge !== undefined && net.mtu > bridge) {
+    throw cannot(
+      key,
+      msg(
+        'qemu.largeMtu',
+      )`mtu=${net.mtu} is larger than that of the bridge '${net.bridge ?? ''}' (${bridge})`,
+    );
+  }
+  return net.mtu;
+}

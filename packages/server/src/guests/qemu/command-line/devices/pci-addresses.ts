@@ -1,0 +1,72 @@
+/**
+ * Where each device sits on the PCI buses. Guests know devices by these places (`ens18` is slot 18, Windows keeps a
+ * driver for each), so they never change within a hardware version; those of version 2 are the ones that guests know
+ * from Proxmox VE.
+ */
+import type { Guest } from '../context.ts';
+import type { HardwareVersion } from '../hardware-version.ts';
+
+export interface PciPlace {
+  readonly bus?: string;
+  readonly addr?: string;
+}
+
+type Slot = readonly [bus: number, slot: number];
+
+/** Bus and slot on pci.0 … pci.4, in all versions. */
+const common: readonly (readonly [string, Slot])[] = [
+  ['vga', [0, 2]],
+  ['balloon0', [0, 3]],
+  ['watchdog0', [0, 4]],
+  ['scsihw0', [0, 5]],
+  ['pci.3', [0, 5]], // in place of scsihw0: virtio-scsi-single has a controller for each disk, on a bus of their own
+  ['scsihw1', [0, 6]],
+  ['ahci0', [0, 7]],
+  ['qga0', [0, 8]],
+  ['spice', [0, 9]],
+  ...series('virtio', 0, 6, 0, 10),
+  ...series('hostpci', 0, 2, 0, 16),
+  ...series('net', 0, 6, 0, 18),
+  ...series('vga', 1, 3, 0, 24),
+  ...series('hostpci', 2, 2, 0, 27),
+  ['pci.1', [0, 30]],
+  ['pci.2', [0, 31]],
+  ...series('net', 6, 26, 1, 1),
+  ['xhci', [1, 27]],
+  ['pci.4', [1, 28]],
+  ['rng0', [1, 29]],
+  ...series('virtio', 6, 10, 2, 1),
+  ['ivshmem', [2, 11]],
+  ['audio0', [2, 12]],
+  ...series('virtioscsi', 0, 31, 3, 1),
+];
+
+const slots: Readonly<Record<HardwareVersion, ReadonlyMap<string, Slot>>> = {
+  1: new Map([
+    ...common,
+    ...series('scsihw', 2, 3, 2, 13),
+    ...series('virtiofs', 0, 10, 2, 16),
+    ...series('hostpci', 4, 12, 4, 1),
+  ]),
+  2: new Map([...common, ...series('hostpci', 4, 12, 2, 13), ...series('scsihw', 2, 3, 4, 1)]),
+};
+
+function series(name: string, from: number, count: number, bus: number, slot: number) {
+  return Array.from({ length: count }, (_, i): [string, Slot] => [`${name}${from + i}`, [bus, slot + i]]);
+}
+
+/** Where a device sits; empty where QEMU chooses. */
+export function pciPlace({ chipset, hardware }: Pick<Guest, 'chipset' | 'hardware'>, id: string): PciPlace {
+  // The first free slots of the root bus: these devices stand last on the command line, when all others have theirs.
+  if (hardware === 2 && id.startsWith('virtiofs')) return {};
+  if (chipset === 'q35') {
+    // On the root bus, where firmware looks for it first.
+    if (id === 'vga') return { bus: 'pcie.0', addr: '0x1' };
+    if (id === 'ivshmem' && hardware === 2) return { bus: 'pcie.0', addr: '0x14' };
+  }
+  const place = slots[hardware].get(id);
+  if (!place) throw new Error(`no place on the PCI buses for '${id}'`);
+  return { bus: `pci.${place[0]}`, addr: hex(place[1]) };
+}
+
+export const hex = (number: number): string => `0x${number.toString(16)}`;

@@ -1,0 +1,62 @@
+/** Serial and parallel ports, and the guest agent's channel. */
+
+import { qemuParallelKeys, qemuSerialKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { optionOf } from '../../config.ts';
+import type { Arguments } from '../arguments.ts';
+import { cannot, type Guest } from '../context.ts';
+import { pciPlace } from './pci-addresses.ts';
+
+/** ISA has four serial ports. In hardware version 1, a channel to the agent takes the last one. */
+const isaSerialPorts = 4;
+const isaAgentPort = 3;
+
+/** Ports are numbered as they come, whatever the number of their key: a guest with serial1 alone finds it as its first. */
+export function addPorts(guest: Guest, args: Arguments): void {
+  const numbered = guest.hardware === 1;
+  for (const [index, key] of qemuSerialKeys.entries()) {
+    const backend = guest.config[key];
+    if (backend === undefined) continue;
+    if (backend === 'socket') args.socketChardev(key, guest.paths.serial(index));
+    else args.chardev('serial', { id: key, path: backend });
+    args.device('isa-serial', { id: key, chardev: key, index: numbered ? index : undefined });
+  }
+  for (const [index, key] of qemuParallelKeys.entries()) {
+    const path = guest.config[key];
+    if (path === undefined) continue;
+    // A USB printer is no parallel port for the kernel: plain bytes go to it.
+    args.chardev(path.startsWith('/dev/usb/') ? 'serial' : 'parallel', { id: key, path });
+    args.device('isa-parallel', { id: key, chardev: key, index: numbered ? index : undefined });
+  }
+}
+
+export function addAgent(guest: Guest, args: Arguments): void {
+  const agent = optionOf(guest.config, 'agent', agentFields);
+  if (!agent?.enabled) return;
+  args.socketChardev('qga0', guest.paths.qga);
+  if (agent.type === 'isa') {
+    addIsaChannel(guest, args);
+    return;
+  }
+  args.device('virtio-serial-pci', { id: 'qga0', ...pciPlace(guest, 'qga0') });
+  args.device('virtserialport', { bus: 'qga0.0', chardev: 'qga0', name: 'org.qemu.guest_agent.0' });
+}
+
+function addIsaChannel(guest: Guest, args: Arguments): void {
+  if (guest.hardware === 1) {
+    if (guest.config.serial3 !== undefined)
+      throw cannot('agent', msg('qemu.isaAgentPort')`type=isa uses the port of serial3; remove serial3`);
+    args.device('isa-serial', { id: 'qga0', chardev: 'qga0', index: isaAgentPort });
+    return;
+  }
+  const used = qemuSerialKeys.filter((key) => guest.config[key] !== undefined);
+  if (used.length === isaSerialPorts)
+    throw cannot(
+      'agent',
+      msg(
+        'qemu.noFreeIsaPort',
+      )`type=isa requires a serial port, but serial0 to serial3 use all four; remove one`,
+    );
+  args.device('isa-serial', { id: 'qga0', chardev: 'qga0' });
+}

@@ -1,0 +1,121 @@
+/** USB: controllers, the tablet, devices of the node. */
+
+import { qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { usbFields } from '@ryokan/api/schema/qemu-options.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { optionOf } from '../../config.ts';
+import { hotplugFeatures } from '../../hotplug-features.ts';
+import type { Arguments, DeviceSink, OptionValue } from '../arguments.ts';
+import { cannot, type Guest, notProvided } from '../context.ts';
+import { isAtLeast } from '../machine-version.ts';
+import { addUsb2 } from './buses.ts';
+import { hasTablet } from './display.ts';
+import { pciPlace } from './pci-addresses.ts';
+import { hasSpice } from './spice.ts';
+
+type UsbKey = (typeof qemuUsbKeys)[number];
+
+/** Ports of the xHCI controller: one for each usbN key, and one spare. */
+const xhciPorts = 15;
+
+export function addUsb(guest: Guest, args: Arguments): void {
+  // q35 has EHCI with its companions on the board (see chipset.ts).
+  if (guest.chipset === 'i440fx')
+    args.device('piix3-usb-uhci', { id: 'uhci', bus: 'pci.0', addr: '0x1.0x2' });
+  if (hasTablet(guest)) addTablet(guest, args);
+  const keys = qemuUsbKeys.filter((key) => guest.config[key] !== undefined);
+  if (guest.hardware === 1) addFirstControllers(guest, keys, args);
+  else addControllers(guest, keys, args);
+  for (const key of keys) {
+    if (isRedirected(guest, key)) addRedirection(guest, key, args);
+    else addUsbDevice(guest, key, args);
+  }
+}
+
+/** Whether all devices sit on one controller for USB 1 to 3. Older systems have no driver for it. */
+export function usesOneController({ hardware, config, version, windowsVersion }: Guest): boolean {
+  if (hardware === 1) return true;
+  return isAtLeast(version, 7, 1) && (config.ostype === 'l26' || windowsVersion > 7);
+}
+
+/** The controller for USB 1 to 3, whether the guest starts or gets its first device while it runs. */
+export function addXhci(guest: Guest, args: DeviceSink): void {
+  args.device('qemu-xhci', { id: 'xhci', p2: xhciPorts, p3: xhciPorts, ...pciPlace(guest, 'xhci') });
+}
+
+/** Only where devices need them: one that is plugged in later brings its controller. */
+function addControllers(guest: Guest, keys: readonly UsbKey[], args: Arguments): void {
+  if (usesOneController(guest)) {
+    if (keys.length > 0) addXhci(guest, args);
+    return;
+  }
+  if (guest.chipset === 'i440fx' && keys.some((key) => !isUsb3(guest, key)))
+    addUsb2(args, { id: 1, bus: 'pci.0', slot: 0x1d });
+  if (keys.some((key) => isUsb3(guest, key)))
+    args.device('nec-usb-xhci', { id: 'xhci', ...pciPlace(guest, 'xhci') });
+}
+
+/** Hardware version 1: there from the start where devices may be plugged in later. */
+function addFirstControllers(guest: Guest, keys: readonly UsbKey[], args: Arguments): void {
+  const pluggable =
+    hotplugFeatures(guest.config.hotplug).has('usb') && /^(l26|win8|win1\d)$/.test(guest.config.ostype ?? '');
+  if (keys.length > 0 || pluggable) addXhci(guest, args);
+}
+
+const isUsb3 = (guest: Guest, key: UsbKey): boolean => optionOf(guest.config, key, usbFields)?.usb3 === true;
+
+/** The port takes whatever device a SPICE viewer gives. */
+export function isRedirected(guest: Guest, key: UsbKey): boolean {
+  return optionOf(guest.config, key, usbFields)?.host?.toLowerCase() === 'spice';
+}
+
+function addRedirection(guest: Guest, key: UsbKey, args: Arguments): void {
+  if (hasSpice(guest.config)) args.chardev('spicevmc', { id: key, name: 'usbredir' });
+  else {
+    guest.note(
+      msg(
+        'qemu.usbNeedsSpice',
+      )`${key}: not used, because USB redirection requires a SPICE display (vga: qxl or virtio)`,
+    );
+    args.chardev('null', { id: key });
+  }
+  const place = portOf(guest, key);
+  args.device('usb-redir', { id: key, chardev: key, ...place, bus: place.bus ?? 'ehci.0' });
+}
+
+/** The pointer, on the controller that every guest has. */
+export function addTablet(guest: Guest, args: DeviceSink): void {
+  const bus = guest.chipset === 'i440fx' ? 'uhci.0' : 'ehci.0';
+  args.device('usb-tablet', { id: 'tablet', bus, port: 1 });
+}
+
+/** A device of the node, whether the guest starts or runs. */
+export function addUsbDevice(guest: Guest, key: UsbKey, args: DeviceSink): void {
+  args.device('usb-host', {
+    id: key,
+    ...portOf(guest, key),
+    ...hostDevice(guest, key),
+    bootindex: guest.boot.get(key),
+  });
+}
+
+/** Bus and port; where QEMU shall find a free one itself, it gets none. */
+function portOf(guest: Guest, key: UsbKey): { readonly bus?: string; readonly port?: number } {
+  if (usesOneController(guest)) return { bus: 'xhci.0', port: Number(key.slice('usb'.length)) + 1 };
+  return isUsb3(guest, key) ? { bus: 'xhci.0' } : {};
+}
+
+function hostDevice(guest: Guest, key: UsbKey): Record<string, OptionValue> {
+  const usb = optionOf(guest.config, key, usbFields) ?? {};
+  const device = usb.mapping === undefined ? usb.host : guest.host.usbMappings?.[key];
+  if (device === undefined) {
+    throw usb.mapping === undefined
+      ? cannot(key, msg('qemu.noUsbDevice')`host or mapping is missing`)
+      : notProvided(key, 'its mapping');
+  }
+  const ids = /^(?:0x)?([0-9a-f]{4}):(?:0x)?([0-9a-f]{4})$/i.exec(device);
+  if (ids) return { vendorid: `0x${ids[1]}`, productid: `0x${ids[2]}` };
+  const port = /^(\d+)-(\d+(?:\.\d+)*)$/.exec(device);
+  if (port) return { hostbus: port[1], hostport: port[2] };
+  throw cannot(key, msg('qemu.usbAddress')`'${device}' is neither VENDOR:PRODUCT nor BUS-PORT`);
+}

@@ -1,0 +1,100 @@
+/** Creating a QEMU guest: defaults, volumes, the stored configuration. */
+import { randomUUID } from 'node:crypto';
+import { formatPropertyString, parsePropertyString } from '@ryokan/api/schema/property-string.ts';
+import {
+  qemuDriveKeys,
+  qemuNetKeys,
+  qemuUnusedKeys,
+  qemuVolumeKeys,
+} from '@ryokan/api/schema/qemu-config.ts';
+import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import { newConfigFile } from '../../core/config/config-file.ts';
+import { freshMac } from '../../core/config/mac-address.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest, writeGuest } from '../../core/guest-store.ts';
+import { approveScript } from '../../core/hookscript.ts';
+import { newestHardware } from '../command-line/hardware-version.ts';
+import { pinMachine } from '../command-line/machine-pin.ts';
+import type { ConfigChange } from '../config-change.ts';
+import { demandDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
+import { isCdrom, parseDrive } from '../drive-value.ts';
+import { hashGuestPassword } from '../guest-password.ts';
+
+/** Fills a claimed VMID with its configuration. Everything made on the way is registered for undo. */
+export async function createGuest(
+  services: GuestServices,
+  vmid: number,
+  change: ConfigChange,
+  qemuVersion: string,
+  context: ChangeContext,
+): Promise<void> {
+  const given = pinMachine(change.set, {}, qemuVersion);
+  const values: Record<string, string> = { ...defaults(given, qemuVersion), ...given };
+  for (const key of Object.keys(values)) {
+    if ((qemuNetKeys as readonly string[]).includes(key))
+      values[key] = withMac(values[key] ?? '', services.store);
+  }
+  demandDistinctVolumes(values);
+  if (values.hookscript !== undefined) await approveScript(services, values.hookscript);
+  await hashGuestPassword(values);
+  for (const key of volumeKeysOf(values)) {
+    values[key] = await prepareDrive(services, vmid, key, values[key] ?? '', context);
+    context.signal.throwIfAborted();
+  }
+  values.boot ??= defaultBoot(values);
+  const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  await writeGuest(services.store, claimed, newConfigFile(values), 'create');
+}
+
+/** Says in a rehearsal what createGuest would write and do, without the values that it makes up. */
+export async function planGuest(services: GuestServices, vmid: number, change: ConfigChange): Promise<void> {
+  demandDistinctVolumes(change.set);
+  planVolumes(change.set);
+  const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  await writeGuest(services.store, claimed, newConfigFile(change.set), 'create');
+}
+
+const volumeKeysOf = (values: ConfigProperties): string[] =>
+  [...qemuVolumeKeys, ...qemuUnusedKeys].filter((key) => values[key] !== undefined);
+
+function defaults(given: ConfigProperties, qemuVersion: string): ConfigProperties {
+  const values: Record<string, string> = {
+    ...newestHardware,
+    meta: `creation-qemu=${qemuVersion},ctime=${Math.floor(Date.now() / 1000)}`,
+  };
+  if (given.smbios1 === undefined) values.smbios1 = `uuid=${randomUUID()}`;
+  if (given.vmgenid === undefined || given.vmgenid === '1') values.vmgenid = randomUUID();
+  return values;
+}
+
+/** A network device with a MAC address, written as the caller did: a new one where there is none. */
+export function withMac(text: string, store: ConfigStore): string {
+  const netDevice = parsePropertyString(qemuNetFields, text);
+  return formatNet({ ...netDevice, macaddr: netDevice.macaddr ?? freshMac(store) });
+}
+
+/** The same network device for another guest. */
+export function withNewMac(text: string, store: ConfigStore): string {
+  return formatNet({ ...parsePropertyString(qemuNetFields, text), macaddr: freshMac(store) });
+}
+
+/** `virtio=MAC,bridge=…`: the form that every client reads. */
+function formatNet(netDevice: ReturnType<typeof parsePropertyString<typeof qemuNetFields>>): string {
+  const { model, macaddr, ...rest } = netDevice;
+  const options = formatPropertyString(qemuNetFields, rest as never);
+  return options ? `${model}=${macaddr},${options}` : `${model}=${macaddr}`;
+}
+
+/** First disk, first CD-ROM, first network device. */
+function defaultBoot(values: ConfigProperties): string {
+  const drives = qemuDriveKeys.filter((key) => values[key] !== undefined);
+  const cdrom = (key: string) => isCdrom(parseDrive(key, values[key] ?? ''));
+  const order = [
+    drives.find((key) => !cdrom(key)),
+    drives.find((key) => cdrom(key)),
+    qemuNetKeys.find((key) => values[key] !== undefined),
+  ].filter((key) => key !== undefined);
+  return `order=${order.join(';')}`;
+}

@@ -1,0 +1,116 @@
+/** Why QEMU did not start, in the terms of the configuration, and what to do. */
+
+import { readdirSync, readlinkSync, statSync } from 'node:fs';
+import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
+import { readTail } from '../../../host/line-file.ts';
+import type { DataPaths } from '../../../host/paths.ts';
+import { commandLine } from '../../../host/process/procfs.ts';
+import { findUser, guestUser } from '../../../host/process/users.ts';
+import { qemuRunPaths } from '../run-paths.ts';
+import { lastWords } from './process.ts';
+
+/** The drive that a line of QEMU's is about. */
+interface Subject {
+  /** `scsi0: `, or nothing when the line does not say. */
+  readonly key: string;
+  /** The image, as QEMU opens it. */
+  readonly path: string;
+}
+
+interface Explanation {
+  readonly sign: RegExp;
+  readonly text: (subject: Subject, match: RegExpExecArray) => Text;
+}
+
+const explanations: readonly Explanation[] = [
+  {
+    sign: /Failed to get (?:shared )?"[\w ]+" lock/,
+    text: ({ key, path }) =>
+      msg(
+        'qemu.imageInUse',
+      )`${key}the image '${path}' is in use by ${users(path)}. Wait until it has finished, or stop it`,
+  },
+  {
+    sign: /Could not open '(.+?)': Permission denied/,
+    text: ({ key }, [, path = '']) =>
+      msg(
+        'qemu.imageNotReadable',
+      )`${key}QEMU has no permission to open '${path}'${ownerOf(path)}. Make the user of the guests its owner: chown ${guestUser} '${path}'`,
+  },
+  {
+    sign: /Could not open '(.+?)': No such file or directory/,
+    text: ({ key }, [, path = '']) =>
+      msg(
+        'qemu.imageMissing',
+      )`${key}'${path}' is missing. Restore it, or remove the drive from the configuration`,
+  },
+  {
+    sign: /Could not open '(.+?)': Read-only file system/,
+    text: ({ key }, [, path = '']) =>
+      msg(
+        'qemu.imageReadOnly',
+      )`${key}'${path}' is on a read-only file system. Check the kernel log of the node for the reason`,
+  },
+  {
+    sign: /Image is not in (\w+) format/,
+    text: ({ key, path }, [, format]) =>
+      msg(
+        'qemu.imageFormat',
+      )`${key}'${path}' is not a ${format ?? ''} image: it is damaged, or has the wrong file extension. Check it with 'qemu-img info', or restore it from a backup`,
+  },
+  {
+    sign: /Image is corrupt|is marked corrupt/,
+    text: ({ key, path }) =>
+      msg(
+        'qemu.imageDamaged',
+      )`${key}the image '${path}' is damaged. Restore it from a backup, or make a copy of it and try 'qemu-img check -r all'`,
+  },
+];
+
+/** What QEMU's log says behind byte `from`: known problems with their remedy, else its last lines; '' for nothing. */
+export function startFailure(paths: DataPaths, vmid: number, from: number): AnyText {
+  const words = lastWords(paths, vmid, from);
+  for (const line of readTail(qemuRunPaths(paths, vmid).log, from).split('\n')) {
+    for (const { sign, text } of explanations) {
+      const match = sign.exec(line);
+      if (match) return msg('qemu.explained')`${text(subjectOf(line), match)} (${words})`;
+    }
+  }
+  return words;
+}
+
+/** `-blockdev {"node-name":"drive-scsi0",…,"filename":"/…"}: …` */
+export function subjectOf(line: string): Subject {
+  const key = /"node-name":"(?:drive|format|file)-([a-z]+\d+)/.exec(line)?.[1];
+  const path = /"filename":"((?:[^"\\]|\\.)*)"/.exec(line)?.[1];
+  return {
+    key: key === undefined ? '' : `${key}: `,
+    path: path === undefined ? '' : JSON.parse(`"${path}"`),
+  };
+}
+
+/** The processes that have a file open. */
+function users(path: string): AnyText {
+  const found = readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name) && hasOpen(name, path))
+    .map((pid) => `process ${pid} (${commandLine(Number(pid)).join(' ').slice(0, 80)})`);
+  return found.length > 0
+    ? found.join(', ')
+    : msg('qemu.otherProcess')`another process, possibly on another node`;
+}
+
+function hasOpen(pid: string, path: string): boolean {
+  try {
+    return readdirSync(`/proc/${pid}/fd`).some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === path);
+  } catch {
+    // It ended in between, or closed a file.
+    return false;
+  }
+}
+
+function ownerOf(path: string): AnyText {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (!stats || stats.uid === findUser(guestUser)?.uid)
+    return msg('qemu.orFolders')` or the folders above it`;
+  return msg('qemu.ownedBy')`, which belongs to uid ${stats.uid} (mode ${(stats.mode & 0o777).toString(8)})`;
+}

@@ -1,0 +1,297 @@
+/** Starting a QEMU guest: gather what its command line needs, run QEMU without rights, wait until it answers. */
+
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { closeSync, mkdirSync, openSync } from 'node:fs';
+import { totalmem } from 'node:os';
+import { dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { guestCgroup } from '../../../host/process/cgroup.ts';
+import { claimPidFile } from '../../../host/process/pidfile.ts';
+import { processStat } from '../../../host/process/procfs.ts';
+import { adoptReplica } from '../../../replication/target/promote.ts';
+import { demandNoBase } from '../../core/copy/base-volume.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { demandUnlocked, readGuest } from '../../core/guest-store.ts';
+import { guardedStart } from '../../core/ha-start.ts';
+import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
+import { guestEnded } from '../../core/on-exit.ts';
+import { demandOnlyCopy, storeForStart } from '../../core/start-without-quorum.ts';
+import { qemuCommandLine } from '../command-line/command-line.ts';
+import { guestMemory } from '../command-line/context.ts';
+import { withHardware } from '../command-line/hardware-version.ts';
+import { keyIdOf, type QemuHost } from '../command-line/host-input.ts';
+import { requireQemuConfig } from '../config.ts';
+import { applyPending, droppedVolumes, namesAnywhere } from '../config-change.ts';
+import { openDiskKey } from '../disk-key.ts';
+import { removeVolumes } from '../disks.ts';
+import { demandFirmware } from '../efi-disk.ts';
+import { guestAccount } from '../guest-account.ts';
+import { qemuKind } from '../kind.ts';
+import { qemuProgram } from '../qemu-facts.ts';
+import { connectQmp, type QmpClient } from '../qmp/client.ts';
+import { qemuRunPaths } from '../run-paths.ts';
+import { loadState, type StateToLoad } from '../saved-state/load.ts';
+import { isSuspended, suspendedState, wakeUp } from '../saved-state/wake.ts';
+import { isRunning, logSize, rotateLog } from './process.ts';
+import { startCommands } from './start-commands.ts';
+import { startFailure } from './start-failure.ts';
+import { gatherHost } from './start-host.ts';
+
+export interface StartOptions {
+  readonly skiplock?: boolean | undefined;
+  /** Milliseconds until QEMU must answer. */
+  readonly timeout?: number | undefined;
+  readonly machine?: string | undefined;
+  /** Memory to go on from, instead of booting; that of a suspended guest is taken without asking. */
+  readonly state?: StateToLoad | undefined;
+  /** A person has confirmed that the guest runs nowhere else, see guests/core/start-without-quorum.ts. */
+  readonly withoutQuorum?: boolean | undefined;
+  /** Ready, but before its first instruction: somebody else lets it go on. */
+  readonly paused?: boolean;
+  /** A guest that runs on another node and comes over. */
+  readonly arrival?: Arrival | undefined;
+}
+
+export interface Arrival {
+  /** What the guest has there. */
+  readonly hardware: Partial<QemuHost>;
+  /** Runs while QEMU starts. */
+  prepare?(): Promise<void>;
+  /** Resolves when the guest has arrived and belongs to this node; says whether it is to go on. */
+  receive(qmp: QmpClient): Promise<boolean>;
+}
+
+const defaultStartTimeout = 30_000;
+
+/** The caller holds the guest's lock. Rejects when it runs already. */
+export async function startGuest(
+  services: GuestServices,
+  vmid: number,
+  options: StartOptions,
+  context: ChangeContext,
+): Promise<void> {
+  demandStartable(services, vmid, options.skiplock === true);
+  const { arrival } = options;
+  if (!arrival) await demandOnlyCopy(services, qemuKind, vmid, options.withoutQuorum === true);
+  if (!arrival) await adoptReplica(services, vmid, context);
+  const state = arrival ? undefined : (options.state ?? suspendedState(services, vmid));
+  const hardware = (arrival ?? state)?.hardware;
+  const config = hardware
+    ? configForState(services, vmid)
+    : await configForStart(services, vmid, options, context);
+  demandMemory(config, vmid);
+  demandFirmware(config);
+  const user = guestAccount();
+  // What an earlier QEMU of this guest left when the machine or the daemon went down.
+  await guestEnded(services, qemuKind, vmid, context);
+  if (!arrival) await preStart(services, vmid, context);
+  context.undo('guest.clean-up', { vmid });
+  const gathered = await gatherHost({
+    services,
+    vmid,
+    config,
+    user,
+    context,
+    arrives: arrival !== undefined,
+  });
+  const host = { ...gathered, ...hardware };
+  const { args, notes } = commandLine(config, host);
+  for (const note of notes) context.log(note);
+  const cgroup = guestCgroup(vmid, services.settings.controlGroup);
+  for (const warning of cgroup.apply(config)) context.warn(warning);
+  rotateLog(services.paths, vmid);
+  const logStart = logSize(services.paths, vmid);
+  const guard = await guardedStart(services, qemuKind, vmid, cgroup.folders, arrival !== undefined);
+  const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
+  const qemu = launch(services, vmid, args, user, { guard, key, locksMemory: host.locksMemory === true });
+  const pid = await startedPid(qemu);
+  const startTime = processStat(pid)?.startTime;
+  if (startTime !== undefined) context.undo('process.kill', { pid, startTime });
+  claimPidFile(qemuRunPaths(services.paths, vmid).pid, pid);
+  if (!arrival) await scheduleStopHook(services, vmid);
+  for (const warning of cgroup.addProcess(pid)) context.warn(warning);
+  const timeout = options.timeout ?? defaultStartTimeout;
+  const [qmp] = await Promise.all([
+    untilReady(services, vmid, qemu, timeout, logStart, context),
+    arrival?.prepare?.(),
+  ]);
+  try {
+    if (arrival) {
+      const isStillValid = await arrival.receive(qmp);
+      if (isStillValid) await qmp.execute('cont');
+      await scheduleStopHook(services, vmid);
+      return;
+    }
+    if (state) await loadState(services, vmid, qmp, state, context);
+    for (const { execute, arguments: args } of startCommands(config)) await qmp.execute(execute, args);
+    if (state && !options.state) await wakeUp(services, vmid, qmp, state, context);
+    else if (state || (config.freeze !== true && !options.paused)) await qmp.execute('cont');
+  } finally {
+    qmp.close();
+  }
+  await postStart(services, vmid, context);
+}
+
+/** What forbids a start, said before a task is made. */
+export function demandStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
+  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  if (file.properties.template === '1') {
+    throw new RyokanError(
+      'state',
+      msg(
+        'qemu.startTemplate',
+      )`you can't start a vm if it's a template: make a clone of VM ${vmid} and start that`,
+    );
+  }
+  demandNoBase(qemuKind, vmid, file.properties);
+  if (!skiplock && !isSuspended(file.properties)) demandUnlocked(file.properties);
+  if (isRunning(services.paths, vmid) && !isBeingStopped(services, vmid))
+    throw new RyokanError('state', msg('qemu.alreadyRunning')`VM ${vmid} already running`);
+}
+
+/** A task that ends it holds its lock: a start behind that waits for it. */
+function isBeingStopped(services: GuestServices, vmid: number): boolean {
+  return /:qm(?:stop|shutdown):/.test(services.locks.holder(`qemu-${vmid}`) ?? '');
+}
+
+/** The configuration with pending changes carried out and stored. */
+async function configForStart(
+  services: GuestServices,
+  vmid: number,
+  options: StartOptions,
+  context: ChangeContext,
+): Promise<QemuConfig> {
+  const { store, settings } = services;
+  const stored = readGuest(store, 'qemu', settings.node, vmid);
+  const due = applyPending(stored.file);
+  // Written down at a guest's first start: what it finds now is what it shall find from then on.
+  const pinned = { ...due, properties: withHardware(due.properties) };
+  const guest = await storeForStart(services, stored, pinned, (line) => context.warn(line));
+  // Disks whose removal together with their volumes waited for this start.
+  const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
+  const gone = dropped.filter((volid) => !namesAnywhere(guest.file, volid));
+  await removeVolumes(services, vmid, gone, context);
+  const machine: Record<string, string> = options.machine === undefined ? {} : { machine: options.machine };
+  return requireQemuConfig({ ...withHardware(guest.file.properties), ...machine }, vmid);
+}
+
+/**
+ * The configuration for a state that was saved: exactly the hardware of then. What is pending waits for a start without
+ * a state.
+ */
+function configForState(services: GuestServices, vmid: number): QemuConfig {
+  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  return requireQemuConfig(withHardware(file.properties), vmid);
+}
+
+function demandMemory(config: QemuConfig, vmid: number): void {
+  const wanted = guestMemory(config);
+  const present = Math.floor(totalmem() / 1024 ** 2);
+  if (wanted > present) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'qemu.memoryOfNode',
+      )`VM ${vmid} is configured with ${wanted} MiB of memory, but the node has only ${present} MiB. Reduce the option memory`,
+      { context: { vmid } },
+    );
+  }
+}
+
+function commandLine(config: QemuConfig, host: QemuHost): { args: string[]; notes: AnyText[] } {
+  const notes: AnyText[] = [];
+  return { args: qemuCommandLine(config, host, (line) => notes.push(line)), notes };
+}
+
+/** QEMU in a session of its own, as the guests' user, with its output in the guest's log. */
+function launch(
+  services: GuestServices,
+  vmid: number,
+  args: readonly string[],
+  user: { uid: number; gid: number },
+  {
+    guard,
+    key,
+    locksMemory,
+  }: { readonly guard: readonly string[]; readonly key: number | undefined; readonly locksMemory: boolean },
+): ChildProcess {
+  const { log } = qemuRunPaths(services.paths, vmid);
+  mkdirSync(dirname(log), { recursive: true });
+  const output = openSync(log, 'a', 0o640);
+  const options = {
+    detached: true,
+    cwd: '/',
+    stdio: ['ignore', output, output, ...(key === undefined ? [] : [key])],
+    env: { PATH: '/usr/bin:/bin', LC_ALL: 'C.UTF-8' },
+  } satisfies SpawnOptions;
+  try {
+    const limit = locksMemory ? ['prlimit', '--memlock=unlimited:unlimited'] : [];
+    const [first, ...rest] = [...guard, ...limit];
+    if (first === undefined) return spawn(qemuProgram, args, { ...options, uid: user.uid, gid: user.gid });
+    // Only root can do this, so the user is changed behind it. Each program becomes the next: one process.
+    const become = ['setpriv', `--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups'];
+    return spawn(first, [...rest, ...become, qemuProgram, ...args], options);
+  } finally {
+    closeSync(output);
+    if (key !== undefined) closeSync(key);
+  }
+}
+
+function startedPid(qemu: ChildProcess): Promise<number> {
+  return new Promise((resolve, reject) => {
+    if (qemu.pid !== undefined) resolve(qemu.pid);
+    else
+      qemu.once('error', (cause) =>
+        reject(
+          new RyokanError('failed', msg('qemu.notRun')`failed to run ${qemuProgram}: ${cause.message}`, {
+            cause,
+          }),
+        ),
+      );
+  });
+}
+
+async function untilReady(
+  services: GuestServices,
+  vmid: number,
+  qemu: ChildProcess,
+  timeout: number,
+  logStart: number,
+  context: ChangeContext,
+): Promise<QmpClient> {
+  const ended = new AbortController();
+  const onExit = () => ended.abort();
+  qemu.once('exit', onExit);
+  try {
+    const signal = AbortSignal.any([ended.signal, context.signal]);
+    const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp, {
+      timeout,
+      signal,
+      waitForSocket: true,
+    });
+    qemu.unref();
+    return qmp;
+  } catch (cause) {
+    // Its socket may close a moment before its end is known.
+    for (let waited = 0; waited < 300 && !ended.signal.aborted; waited += 20) await sleep(20);
+    const words = startFailure(services.paths, vmid, logStart);
+    const reason = ended.signal.aborted
+      ? msg('qemu.endedAtOnce')`QEMU exited immediately`
+      : msg('qemu.noAnswerAtStart')`QEMU did not respond within ${timeout / 1000} s`;
+    throw new RyokanError(
+      'failed',
+      String(words) === ''
+        ? msg('qemu.startFailed')`start failed: ${reason}`
+        : msg('qemu.startFailedSaying')`start failed: ${reason}: ${words}`,
+      {
+        cause,
+        context: { vmid },
+      },
+    );
+  } finally {
+    qemu.off('exit', onExit);
+  }
+}

@@ -1,0 +1,119 @@
+/** What keeps a guest from working although its QEMU runs, in words that say what to do. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
+import type { ProcessId } from '../../../host/process/pidfile.ts';
+import { processStat } from '../../../host/process/procfs.ts';
+import { readableSize } from '../../../storage/images/image-names.ts';
+
+/** Why a QEMU says nothing, as far as its process tells. */
+export function silenceText({ pid }: ProcessId): Text {
+  const state = processStat(pid)?.state;
+  if (state === 'T' || state === 't')
+    return msg(
+      'qemu.silentHalted',
+    )`QEMU does not respond: its process ${pid} was stopped by a signal or a debugger. Run 'kill -CONT ${pid}' on the node to continue it, or stop the guest`;
+  if (state === 'D')
+    return msg(
+      'qemu.silentWaiting',
+    )`QEMU does not respond: its process ${pid} is waiting for a disk or another device of the node. Check whether its storage responds, or stop the guest`;
+  return msg(
+    'qemu.silentBusy',
+  )`QEMU does not respond: its process ${pid} is busy or hangs. Check the load of the node and the log of the guest, or stop the guest`;
+}
+
+/** For operations that need a response of such a QEMU. */
+export const notAnswering = (vmid: number, process: ProcessId, cause?: unknown) =>
+  new RyokanError(
+    'unavailable',
+    msg('qemu.runsSilently')`VM ${vmid} is running, but ${silenceText(process)}`,
+    {
+      context: { vmid },
+      cause,
+    },
+  );
+
+const byState: Readonly<Record<string, Text>> = {
+  'guest-panicked': msg(
+    'qemu.guestPanicked',
+  )`The operating system of the guest has crashed (kernel panic). Check its console, then reset it`,
+  'internal-error': msg(
+    'qemu.internalError',
+  )`QEMU paused the guest because of an internal error. See the log of the guest on the node, then reset or stop the guest`,
+  watchdog: msg(
+    'qemu.watchdogExpired',
+  )`The watchdog of the guest expired and paused it. Check its console, then resume or reset it`,
+};
+
+/** What a run state of QEMU means for a person; undefined for states that need no one. */
+export const stateText = (qmpstatus: string): Text | undefined => byState[qmpstatus];
+
+/** A disk whose reads or writes fail. */
+export interface FailingDisk {
+  readonly key: string;
+  /** What the configuration names; undefined when it does not say. */
+  readonly volid?: string | undefined;
+  /** `write` or `read`. */
+  readonly operation: string;
+  /** The operating system's words: `Input/output error`. */
+  readonly reason: string;
+  readonly noSpace: boolean;
+  /** The guest was paused; otherwise it was told of the error. */
+  readonly paused: boolean;
+  readonly storage?: DiskStorage | undefined;
+}
+
+/** The storage of a failing disk; without figures when it does not say. */
+export interface DiskStorage {
+  readonly name: string;
+  /** Bytes. */
+  readonly space?: { readonly free: number; readonly total: number };
+}
+
+export function failingDiskText(disk: FailingDisk): Text {
+  const { storage, operation, reason } = disk;
+  const name = `${disk.key}${disk.volid === undefined ? '' : ` (${disk.volid})`}`;
+  if (disk.noSpace)
+    return msg(
+      'qemu.diskNoSpace',
+    )`disk ${name}: no space left${spaceText(storage)}. The guest is paused, and no data was lost. Free up space, and the guest continues automatically`;
+  const fails =
+    storage && !storage.space
+      ? msg(
+          'qemu.diskStorageLost',
+        )`cannot ${operation}: ${reason}; storage '${storage.name}' is not available`
+      : msg('qemu.diskFails')`cannot ${operation}: ${reason}`;
+  return disk.paused
+    ? msg(
+        'qemu.diskPaused',
+      )`disk ${name}: ${fails}. The guest is paused, and no data was lost. Repair the storage, then resume the guest`
+    : msg(
+        'qemu.diskReported',
+      )`disk ${name}: ${fails}. The error was reported to the guest, whose file systems may be read-only now. Repair the storage, then reset the guest`;
+}
+
+function spaceText(storage: DiskStorage | undefined): AnyText {
+  if (storage === undefined) return '';
+  if (storage.space === undefined) return msg('qemu.onStorage')` on storage '${storage.name}'`;
+  const { free, total } = storage.space;
+  return msg(
+    'qemu.onStorageWithSpace',
+  )` on storage '${storage.name}' (${readableSize(free)} of ${readableSize(total)} free)`;
+}
+
+/** Room on a storage from which on a guest that ran out of it is let go on: not for the last few blocks. */
+export const enoughRoom = ({ free, total }: { free: number; total: number }): boolean =>
+  free >= Math.min(64 * 1024 * 1024, total / 10);
+
+/** For a guest whose QEMU ended without having said that it would. `words`: the end of its log. */
+export function crashText(time: Date, words: string): Text {
+  const at = `${time.toISOString().slice(0, 19)}Z`;
+  const advice = msg(
+    'qemu.afterCrash',
+  )`The guest can be started again. Check the kernel log of the node: it may have run out of memory`;
+  return words
+    ? msg(
+        'qemu.crashedSaying',
+      )`QEMU ended unexpectedly at ${at} (it was killed or crashed). Last output: ${words}. ${advice}`
+    : msg('qemu.crashed')`QEMU ended unexpectedly at ${at} (it was killed or crashed). ${advice}`;
+}

@@ -1,0 +1,53 @@
+/**
+ * The disks of a running virtual machine of which some have an I/O thread. QEMU 7.2 ends with an assertion when such a disk
+ * gets a copy-before-write filter or is handed out over NBD, and takes the guest along. So QEMU copies the disks to temporary
+ * images, all of the same moment, and the backup reads those. It takes as much space as the disks hold, for as long as the
+ * backup lasts.
+ */
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { DiskCopy } from '../../core/copy/clone.ts';
+import { demandRoom, makeTarget, planCopy } from '../../core/copy/volume-copy.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { configuredDrives } from '../command-line/drive-options.ts';
+import { requireQemuConfig } from '../config.ts';
+import { copyLive } from '../copy/live-clone.ts';
+import { qemuKind } from '../kind.ts';
+
+/** Has one of the disks an I/O thread? */
+export function hasIoThreads(services: GuestServices, vmid: number): boolean {
+  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  return configuredDrives(requireQemuConfig(file.properties, vmid)).some(({ options }) => options.iothread);
+}
+
+/** Copies the disks and gives `work` the volume of each copy, by the key of its disk. They are removed afterwards. */
+export async function withCopiedDisks(
+  services: GuestServices,
+  vmid: number,
+  disks: readonly GuestDisk[],
+  storage: string,
+  task: TaskContext,
+  work: (copies: ReadonlyMap<string, string>) => Promise<void>,
+): Promise<void> {
+  const plans = [];
+  for (const disk of disks) plans.push(await planCopy(services, qemuKind, disk, { storage }));
+  await demandRoom(services, plans);
+  const copies: DiskCopy[] = [];
+  try {
+    task.log(
+      msg('backup.copiesFirst')`a disk has an I/O thread: copying all disks to storage '${storage}' first`,
+    );
+    for (const plan of plans) {
+      const undo = (volid: string) => task.undo('volume.remove', { volid });
+      copies.push({ plan, target: await makeTarget(services, plan, vmid, task, undo) });
+    }
+    await copyLive(services, vmid, copies, undefined, task);
+    await work(new Map(copies.map(({ plan, target }) => [plan.key, target.volid])));
+  } finally {
+    for (const { target } of copies)
+      await services.storage.remove(target.volid).catch((error) => task.warn(textOf(error)));
+  }
+}

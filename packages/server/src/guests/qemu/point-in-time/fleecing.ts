@@ -1,0 +1,336 @@
+/**
+ * The disks of a running virtual machine as they are at one moment, while it goes on writing. In QEMU, for each disk:
+ *
+ *     drive-scsi0    what the device rests on, as always
+ *     before-scsi0   copies what is about to be overwritten to `scratch-scsi0`, a local image
+ *     format-scsi0   the disk's image
+ *     moment-scsi0   reads through both; handed out over NBD
+ *
+ * So a slow backup never slows the guest. When the local image cannot take a write in time, the moment is lost and the backup
+ * fails; the guest goes on.
+ */
+import { rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { NbdClient } from '../../../storage/nbd/client.ts';
+import { stagingPath } from '../../../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { whileFrozen } from '../agent/fsfreeze.ts';
+import { driveNodes } from '../command-line/devices/block.ts';
+import { ovmfFiles } from '../command-line/devices/machine.ts';
+import { configuredDrives } from '../command-line/drive-options.ts';
+import { requireQemuConfig } from '../config.ts';
+import { endProcess, withQmp } from '../lifecycle/power.ts';
+import { guestProcess, isRunning } from '../lifecycle/process.ts';
+import { resolveVolume } from '../lifecycle/start-host.ts';
+import { hasIoUring } from '../qemu-facts.ts';
+import { type BlockNode, driveGraph, imageNode, removeNodes, rootNode } from '../qmp/block-graph.ts';
+import type { JsonObject, QmpClient } from '../qmp/client.ts';
+import { qemuRunPaths } from '../run-paths.ts';
+import {
+  beginChanges,
+  type Changes,
+  endChanges,
+  noteLaterChanges,
+  settleChanges,
+  type Tracking,
+} from './dirty-bitmaps.ts';
+
+/** Ends the moment of a guest whose backup died: `{ vmid }`. */
+export const endMomentUndo = 'backup.end-moment';
+
+/** How long a write of the guest may wait for the copy of what it overwrites (s); then the backup is given up. */
+const longestWrite = 45;
+/** A disk's flush may take long on a slow storage (ms), and changing the nodes waits for it. */
+const patience = { timeout: 600_000 };
+/** Size with which the local image is made where it is a file: it grows with what is written to it. */
+const smallImage = 1024 ** 2;
+
+export interface MomentOptions {
+  /** Storage of the local images. */
+  readonly scratch: string;
+  /** Runs `work` when the guest stands still or is about to go on; default: its agent freezes the file systems. */
+  readonly hold?: (qmp: QmpClient, work: () => Promise<void>) => Promise<void>;
+  /** Keeps in mind what the guest changes from this moment on. */
+  readonly tracking?: Tracking | undefined;
+}
+
+/** A disk to be read; the caller closes both. */
+export interface HeldDisk {
+  readonly disk: NbdClient;
+  /** Its extents say what has changed since the last backup, where that is known. */
+  readonly changes?: NbdClient;
+  readonly direct?: DirectImage;
+}
+
+/** A raw image that can be read past QEMU, which is much quicker. What the guest has written since has to be read again. */
+export interface DirectImage {
+  readonly path: string;
+  /** Opens a disk whose extents say what that is; the caller closes it. */
+  later(): Promise<Pick<NbdClient, 'extents' | 'close'>>;
+}
+
+/** Opens a disk by its key. */
+export type OpenHeldDisk = (key: string) => Promise<HeldDisk>;
+
+/** Takes the moment and runs `work` with it. The caller holds the guest's lock. */
+export async function withMoment<T>(
+  services: GuestServices,
+  vmid: number,
+  disks: readonly GuestDisk[],
+  options: MomentOptions,
+  task: TaskContext,
+  work: (open: OpenHeldDisk) => Promise<T>,
+): Promise<T> {
+  const socket = qemuRunPaths(services.paths, vmid).nbd;
+  const scratch: string[] = [];
+  const changes = new Map<string, Changes>();
+  /** Nodes of the images, by disk. */
+  const images = new Map<string, string>();
+  let isFinished = false;
+  task.undo(endMomentUndo, { vmid });
+  try {
+    await withQmp(services, vmid, async (qmp) => {
+      const filters: JsonObject[] = [];
+      for (const disk of disks) {
+        const volid = await makeScratch(services, vmid, disk, options.scratch, task);
+        scratch.push(volid);
+        filters.push(await addFilter(services, vmid, qmp, disk.key, volid));
+        images.set(disk.key, (await imageNode(qmp, disk.key)).name);
+        const known = options.tracking && (await beginChanges(qmp, disk.key, options.tracking));
+        if (known) changes.set(disk.key, known);
+      }
+      // A guest that shuts down meanwhile waits for the end of its backup.
+      await qmp.execute('set-action', { shutdown: 'pause' });
+      // All in one step: QEMU lets no write through while it changes them.
+      const begin = async () => void (await qmp.execute('blockdev-reopen', { options: filters }, patience));
+      if (options.hold) await options.hold(qmp, begin);
+      else if (!(await whileFrozen(services, vmid, qmp, task, begin))) await begin();
+      await endChanges(qmp, changes.values());
+      await rm(socket, { force: true });
+      await qmp.execute('nbd-server-start', { addr: { type: 'unix', data: { path: socket } } });
+      for (const { key } of disks) {
+        const file = `before-${key}`;
+        await qmp.execute('blockdev-add', { driver: 'snapshot-access', 'node-name': `moment-${key}`, file });
+        const id = `backup-${key}`;
+        const bitmaps = changes.has(key) ? [changes.get(key) as JsonObject & Changes] : [];
+        const moment = { type: 'nbd', id, 'node-name': `moment-${key}`, name: key };
+        await qmp.execute('block-export-add', { ...moment, bitmaps });
+      }
+    });
+    const result = await work(async (key) => {
+      const bitmap = changes.get(key)?.name;
+      const path = options.tracking && (await rawImage(services, disks, key));
+      const later = () =>
+        openLater(services, vmid, key, images.get(key) ?? '', options.tracking as Tracking, task);
+      return {
+        disk: await NbdClient.connect(socket, key),
+        ...(bitmap === undefined ? {} : { changes: await NbdClient.connect(socket, key, { bitmap }) }),
+        ...(path === undefined ? {} : { direct: { path, later } }),
+      };
+    });
+    isFinished = true;
+    return result;
+  } catch (error) {
+    // What QEMU answers for a moment that it had to give up.
+    if (!/(?:Permission denied|Operation not permitted)$/.test(messageOf(error))) throw error;
+    throw new RyokanError(
+      'failed',
+      msg(
+        'backup.momentLost',
+      )`the temporary image on storage '${options.scratch}' could not hold what the guest overwrites. Choose another storage for it: --fleecing storage=NAME`,
+      { cause: error },
+    );
+  } finally {
+    await endMoment(services, vmid, task, isFinished);
+    for (const volid of scratch)
+      await services.storage.remove(volid).catch((error) => task.warn(textOf(error)));
+  }
+}
+
+/** Path of a disk's image, when its bytes are those of the disk, and this node knows all that is written to it. */
+async function rawImage(
+  { storage }: GuestServices,
+  disks: readonly GuestDisk[],
+  wanted: string,
+): Promise<string | undefined> {
+  const disk = disks.find(({ key }) => key === wanted);
+  if (!disk) return undefined;
+  // Of what other nodes have written, its memory may still have what was there before.
+  const { capabilities } = await storage.driver(parseVolumeId(disk.volid).storage);
+  if (capabilities.shared) return undefined;
+  const { format, source, key } = await storage.imageSource(disk.volid);
+  const { driver, filename, ...others } = source;
+  const isPlain = format === 'raw' && !key && Object.keys(others).length === 0;
+  return isPlain && (driver === 'file' || driver === 'host_device') ? String(filename) : undefined;
+}
+
+async function openLater(
+  services: GuestServices,
+  vmid: number,
+  key: string,
+  image: string,
+  tracking: Tracking,
+  log: Pick<TaskContext, 'warn'>,
+): Promise<NbdClient> {
+  const name = `later-${key}`;
+  const bitmap = await withQmp(services, vmid, async (qmp) => {
+    await untilScratchAnswers(qmp, log);
+    const later = await noteLaterChanges(qmp, image, tracking);
+    const node = `moment-${key}`;
+    const bitmaps = [{ ...later }];
+    await qmp.execute('block-export-add', { type: 'nbd', id: name, 'node-name': node, name, bitmaps });
+    return later.name;
+  });
+  return NbdClient.connect(qemuRunPaths(services.paths, vmid).nbd, name, { bitmap });
+}
+
+/** The local image of a disk: as large as the disk, and empty. */
+async function makeScratch(
+  services: GuestServices,
+  vmid: number,
+  { volid }: GuestDisk,
+  place: string,
+  task: TaskContext,
+): Promise<string> {
+  const { storage } = services;
+  const { size } = await storage.info(volid);
+  const { capabilities } = await storage.driver(place);
+  const grows = capabilities.thin && capabilities.localPath;
+  const made = await storage.allocate(place, {
+    vmid,
+    format: 'raw',
+    size: grows ? Math.min(size, smallImage) : size,
+    onStaged: (path) => task.undo(stagedFileUndo, { path }),
+    onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
+  });
+  const path = grows ? await storage.path(made) : undefined;
+  if (path !== undefined && (await stat(path)).isFile()) await truncate(path, size);
+  else if (grows && size > smallImage) await storage.resize(made, size);
+  return made;
+}
+
+/** Adds the nodes of a disk beside the guest; what `blockdev-reopen` needs to put them in its way. */
+async function addFilter(
+  services: GuestServices,
+  vmid: number,
+  qmp: QmpClient,
+  key: string,
+  scratch: string,
+): Promise<JsonObject> {
+  const { source } = await services.storage.imageSource(scratch);
+  const image = await imageNode(qmp, key);
+  const target = `scratch-${key}`;
+  await qmp.execute('blockdev-add', { ...source, 'node-name': target, discard: 'unmap' });
+  await qmp.execute('blockdev-add', {
+    driver: 'copy-before-write',
+    'node-name': `before-${key}`,
+    file: image.name,
+    target,
+    'on-cbw-error': 'break-snapshot',
+    'cbw-timeout': longestWrite,
+  });
+  return { ...(await rootOptions(services, vmid, qmp, key)), file: `before-${key}` };
+}
+
+/** The options of the node that a device rests on, without what is below it. */
+async function rootOptions(
+  services: GuestServices,
+  vmid: number,
+  qmp: QmpClient,
+  key: string,
+): Promise<JsonObject> {
+  const root = await rootNode(qmp, key);
+  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  const config = requireQemuConfig(file.properties, vmid);
+  if (key === 'efidisk0') return { driver: 'raw', 'node-name': root, size: ovmfFiles(config).varsSize };
+  const drive = configuredDrives(config).find((one) => one.key === key);
+  const volume = await resolveVolume(services, key, file.properties[key] ?? '');
+  if (!drive || !volume) throw new Error(`the configuration has no disk '${key}'`);
+  const names = { root, format: `format-${key}`, file: `file-${key}` };
+  const { file: _below, ...own } = driveNodes(drive, volume, hasIoUring(), names).root;
+  return own;
+}
+
+/**
+ * Puts the disks back as they were, and ends a guest that has shut down meanwhile. `isFinished`: the backup is there. No error
+ * when there is nothing to do.
+ */
+export async function endMoment(
+  services: GuestServices,
+  vmid: number,
+  log: Pick<TaskContext, 'log' | 'warn'>,
+  isFinished = false,
+): Promise<void> {
+  if (!isRunning(services.paths, vmid)) return;
+  const status = await withQmp(services, vmid, async (qmp) => {
+    const nodes = await qmp.execute<{ 'node-name': string }[]>('query-named-block-nodes', { flat: true });
+    const keys = nodes.flatMap((node) => /^before-(.+)$/.exec(node['node-name'])?.[1] ?? []);
+    await untilScratchAnswers(qmp, log);
+    // It may not have been started.
+    await qmp.execute('nbd-server-stop', {}, patience).catch(() => {});
+    await settleChanges(qmp, isFinished);
+    await removeNodes(
+      qmp,
+      keys.map((key) => `moment-${key}`),
+    );
+    const inTheWay: { key: string; below: BlockNode }[] = [];
+    for (const key of keys) {
+      const filter = (await driveGraph(qmp, key))?.file;
+      if (filter?.name === `before-${key}` && filter.file) inTheWay.push({ key, below: filter.file });
+    }
+    const options: JsonObject[] = [];
+    for (const { key, below } of inTheWay)
+      options.push({ ...(await rootOptions(services, vmid, qmp, key)), file: below.name });
+    if (options.length > 0) await qmp.execute('blockdev-reopen', { options }, patience);
+    await removeNodes(qmp, [...keys.map((key) => `before-${key}`), ...scratchNodes(nodes)]);
+    await qmp.execute('set-action', { shutdown: 'poweroff' });
+    return (await qmp.execute<{ status: string }>('query-status')).status;
+  });
+  await rm(qemuRunPaths(services.paths, vmid).nbd, { force: true });
+  const process = guestProcess(services.paths, vmid);
+  if (status !== 'shutdown' || !process) return;
+  log.log(msg('backup.guestShutDown')`the guest has shut down during its backup; ending it`);
+  await endProcess(services, vmid, process, log);
+}
+
+/** Seconds of silence that are told. */
+const silence = 10;
+
+/**
+ * Resolves when the local images can be written to. A change of the nodes before that would stop the guest: QEMU waits for all that is
+ * under way on them, and lets nothing else run.
+ */
+async function untilScratchAnswers(qmp: QmpClient, log: Pick<TaskContext, 'warn'>): Promise<void> {
+  const nodes = await qmp.execute<{ 'node-name': string; drv: string; file: string }[]>(
+    'query-named-block-nodes',
+    { flat: true },
+  );
+  const own = new Set(scratchNodes(nodes));
+  const files = nodes.filter((node) => own.has(node['node-name']) && node.drv === 'file');
+  for (const folder of new Set(files.map(({ file }) => dirname(file)))) {
+    const late = setTimeout(
+      () =>
+        log.warn(
+          msg(
+            'backup.scratchSilent',
+          )`'${folder}' with the temporary images does not respond. The guest keeps running; the backup ends when it responds again`,
+        ),
+      silence * 1000,
+    );
+    const probe = stagingPath(folder);
+    // A full disk answers, too.
+    await writeFile(probe, '').catch(() => {});
+    clearTimeout(late);
+    await rm(probe, { force: true });
+  }
+}
+
+const scratchNodes = (nodes: readonly { 'node-name': string }[]): string[] =>
+  nodes.map((node) => node['node-name']).filter((name) => name.startsWith('scratch-'));

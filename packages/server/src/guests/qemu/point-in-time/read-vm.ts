@@ -1,0 +1,137 @@
+/** The disks of a virtual machine for its backup, wherever that goes: of a stopped guest, or held at one moment. */
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { configForBackup, deviceOf } from '../../../backup/vm/disk-map.ts';
+import type { VmaFile } from '../../../backup/vma/layout.ts';
+import { guestFirewall } from '../../../network/firewall/documents.ts';
+import { withImage } from '../../../storage/images/image-server.ts';
+import type { NbdClient } from '../../../storage/nbd/client.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { resumeUndo } from '../copy/copy-undos.ts';
+import { disksOf } from '../copy/guest-disks.ts';
+import { parseDrive } from '../drive-value.ts';
+import { whilePaused } from '../lifecycle/pause.ts';
+import { isRunning } from '../lifecycle/process.ts';
+import { startGuest } from '../lifecycle/start.ts';
+import { hasIoThreads, withCopiedDisks } from './copied-disks.ts';
+import type { Tracking } from './dirty-bitmaps.ts';
+import { type DirectImage, withMoment } from './fleecing.ts';
+
+export type BackupMode = 'snapshot' | 'suspend' | 'stop';
+
+export interface ReadVmOptions {
+  readonly mode: BackupMode;
+  /** The guest ran and has been shut down for its backup: it starts as soon as its disks are held. */
+  readonly restart: boolean;
+  /** Storage of the images that hold what the guest overwrites. */
+  readonly scratch: string;
+  readonly tracking?: Tracking | undefined;
+  /** Of programs that read disks; QEMU has its own. */
+  readonly ionice?: number;
+  /** Default: those that a backup has. */
+  readonly disks?: readonly GuestDisk[];
+}
+
+/** Opens a disk for `work`. The extents of `changes` say what is new since the last backup, where that is known. */
+export type OpenDisk = (
+  disk: GuestDisk,
+  work: (client: NbdClient, changes?: NbdClient, direct?: DirectImage) => Promise<void>,
+) => Promise<void>;
+
+export interface VmContent {
+  readonly disks: readonly GuestDisk[];
+  readonly open: OpenDisk;
+  /** `qemu-server.conf`, and the firewall's rules where it has some. */
+  readonly files: readonly VmaFile[];
+}
+
+/** The disks of a VM that a backup has, and those that it leaves out by the option backup=0. */
+export function disksInBackup(properties: Readonly<Record<string, string>>): {
+  readonly included: readonly GuestDisk[];
+  readonly excluded: readonly GuestDisk[];
+} {
+  const disks = disksOf(properties);
+  const isIncluded = ({ key }: GuestDisk) => parseDrive(key, properties[key] ?? '').backup !== false;
+  return { included: disks.filter(isIncluded), excluded: disks.filter((disk) => !isIncluded(disk)) };
+}
+
+/** Gives `work` what the backup has to have. The caller holds the guest. */
+export async function readVm(
+  services: GuestServices,
+  vmid: number,
+  options: ReadVmOptions,
+  task: TaskContext,
+  work: (content: VmContent) => Promise<void>,
+): Promise<void> {
+  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  const { included, excluded } = options.disks
+    ? { included: options.disks, excluded: [] }
+    : disksInBackup(file.properties);
+  for (const { key, volid } of included)
+    task.log(msg('backup.diskIncluded')`include disk '${key}' '${volid}'`);
+  for (const { key, volid } of excluded)
+    task.log(msg('backup.diskExcluded')`exclude disk '${key}' '${volid}' (backup=no)`);
+  const write = async (open: OpenDisk) =>
+    work({ disks: included, open, files: await filesOf(services, vmid, included) });
+  const fromVolume: OpenDisk = async ({ volid }, work) => {
+    const image = await services.storage.imageSource(volid);
+    // A TPM's own process writes its state, a few times a day.
+    const inUse = isRunning(services.paths, vmid);
+    const { signal } = task;
+    const undo = task.undo.bind(task);
+    const { ionice } = options;
+    await withImage(image, { name: volid, run: services.paths.run, signal, undo, inUse, ionice }, work);
+  };
+  const { scratch, mode, restart, tracking } = options;
+  const copies = hasIoThreads(services, vmid);
+  if (restart && !copies) {
+    task.log(msg('backup.startsAgainEarly')`starting the guest again; its backup goes on`);
+    await startGuest(services, vmid, { skiplock: true, paused: true }, task);
+  }
+  if (!isRunning(services.paths, vmid)) return write(fromVolume);
+  const held = included.filter(({ key }) => key !== 'tpmstate0');
+  if (copies) {
+    return withCopiedDisks(services, vmid, held, scratch, task, (volumes) =>
+      write((disk, work) => fromVolume({ ...disk, volid: volumes.get(disk.key) ?? disk.volid }, work)),
+    );
+  }
+  const hold: Parameters<typeof withMoment>[3]['hold'] = async (qmp, begin) => {
+    if (!restart) return whilePaused(qmp, () => task.undo(resumeUndo, { vmid }), begin);
+    await begin();
+    await qmp.execute('cont');
+  };
+  const moment = { scratch, tracking, ...(mode === 'snapshot' ? {} : { hold }) };
+  await withMoment(services, vmid, held, moment, task, (open) =>
+    write(async (disk, work) => {
+      if (disk.key === 'tpmstate0') return fromVolume(disk, work);
+      const held = await open(disk.key);
+      try {
+        await work(held.disk, held.changes, held.direct);
+      } finally {
+        held.disk.close();
+        held.changes?.close();
+      }
+    }),
+  );
+}
+
+async function filesOf(
+  services: GuestServices,
+  vmid: number,
+  disks: readonly GuestDisk[],
+): Promise<VmaFile[]> {
+  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  const map = [];
+  for (const { key, volid } of disks) {
+    const { format } = await services.storage.info(volid);
+    map.push({ key, device: deviceOf(key), storage: parseVolumeId(volid).storage, format });
+  }
+  const firewall = services.store.get(guestFirewall(vmid))?.text;
+  return [
+    { name: 'qemu-server.conf', data: Buffer.from(configForBackup(file.properties, map)) },
+    ...(firewall === undefined ? [] : [{ name: 'qemu-server.fw', data: Buffer.from(firewall) }]),
+  ];
+}

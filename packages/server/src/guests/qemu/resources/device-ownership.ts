@@ -1,0 +1,75 @@
+/**
+ * Ports and USB devices of this machine that a guest is given: QEMU opens them without rights of its own, so they go to
+ * the guests' user. `udev` gives them back to root when the device is plugged in again. Disks: guests/qemu/command-line/host-drive.ts.
+ */
+
+import { chownSync } from 'node:fs';
+import { join } from 'node:path';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { qemuParallelKeys, qemuSerialKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { rngFields } from '@ryokan/api/schema/qemu-options.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { errorCode } from '../../../host/files.ts';
+import { usbDevices } from '../../../host/hardware/usb.ts';
+import type { QemuHost } from '../command-line/host-input.ts';
+import { optionOf } from '../config.ts';
+import type { GuestStart } from '../lifecycle/start-host.ts';
+
+/** Gives `path` to the guests' user. Throws 'failed' when there is nothing. */
+export type GrantAccess = (path: string) => void;
+
+export const grantAccessTo =
+  (uid: number): GrantAccess =>
+  (path) => {
+    try {
+      chownSync(path, uid, -1);
+    } catch (cause) {
+      const missing = errorCode(cause) === 'ENOENT';
+      const problem = missing
+        ? msg('qemu.noSuchNodeDevice')`'${path}' does not exist on this node`
+        : msg('qemu.deviceUnusable')`'${path}' cannot be used: ${textOf(cause)}`;
+      throw new RyokanError('failed', problem, { cause });
+    }
+  };
+
+/** Part of a start: serial and parallel ports, and the node's generator of random numbers. */
+export function grantPortAccess(
+  { config, user }: GuestStart,
+  lend: GrantAccess = grantAccessTo(user.uid),
+): Partial<QemuHost> {
+  for (const key of [...qemuSerialKeys, ...qemuParallelKeys]) {
+    const path = config[key];
+    if (path?.startsWith('/dev/')) naming(key, () => lend(path));
+  }
+  const source = optionOf(config, 'rng0', rngFields)?.source;
+  if (source === '/dev/hwrng') naming('rng0', () => lend(source));
+  return {};
+}
+
+/** Says in an error which key of the configuration is meant. */
+function naming<T>(key: string, work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    throw new RyokanError('failed', msg('guest.ofOption')`${key}: ${textOf(cause)}`, {
+      context: { key },
+      cause,
+    });
+  }
+}
+
+/**
+ * The USB device that `1234:5678` or `1-2.3` means. False when none is plugged in: QEMU then waits for one. `sys` is
+ * another root of that tree for tests.
+ */
+export function grantUsbAccess(key: string, device: string, lend: GrantAccess, sys = '/sys'): boolean {
+  const wanted = device.toLowerCase().replaceAll('0x', '');
+  const found = usbDevices(sys).filter(
+    ({ bus, path, vendor, product }) =>
+      path !== undefined && (`${vendor}:${product}` === wanted || `${bus}-${path}` === wanted),
+  );
+  const digits = (number: number) => String(number).padStart(3, '0');
+  for (const { bus, number } of found)
+    naming(key, () => lend(join('/dev/bus/usb', digits(bus), digits(number))));
+  return found.length > 0;
+}

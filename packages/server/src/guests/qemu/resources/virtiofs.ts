@@ -1,0 +1,93 @@
+/**
+ * Directories of the node that a guest shares (keys virtiofsN): one virtiofsd for each, as root, because files keep
+ * their owners; it locks itself into the directory. QEMU reaches it by a socket in the run folder.
+ */
+
+import { chownSync, existsSync } from 'node:fs';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { type QemuVirtiofs, virtiofsFields } from '@ryokan/api/schema/qemu-options.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { demandGuestFolder } from '../../../storage/allowed-directories.ts';
+import { dirEntries, dirProblems, requireMapping } from '../../core/mappings.ts';
+import type { QemuHost } from '../command-line/host-input.ts';
+import { optionOf } from '../config.ts';
+import type { GuestStart } from '../lifecycle/start-host.ts';
+import { startHelper } from './helper-start.ts';
+import { olderVirtiofsdProgram, virtiofsdProgram, virtiofsFiles } from './virtiofs-process.ts';
+
+/** Part of a start: a server for each shared directory. */
+export async function virtiofs(start: GuestStart): Promise<Partial<QemuHost>> {
+  const sockets: Record<string, string> = {};
+  for (const key of qemuVirtiofsKeys) {
+    const share = optionOf(start.config, key, virtiofsFields);
+    if (share) sockets[key] = await serve(start, key, share);
+  }
+  return Object.keys(sockets).length === 0 ? {} : { virtiofsSockets: sockets };
+}
+
+async function serve(start: GuestStart, key: string, share: QemuVirtiofs): Promise<string> {
+  const { services, vmid, user } = start;
+  const failure = (problem: AnyText) =>
+    new RyokanError('failed', msg('guest.ofOption')`${key}: ${problem}`, { context: { key } });
+  const path = await directory(start, share.dirid, failure);
+  const program = [virtiofsdProgram, olderVirtiofsdProgram].find((one) => existsSync(one));
+  if (program === undefined) {
+    throw failure(
+      msg('qemu.noVirtiofsd')`'${virtiofsdProgram}' is missing. Install the Debian package virtiofsd`,
+    );
+  }
+  const files = virtiofsFiles(services.paths, vmid, key);
+  const args = program === virtiofsdProgram ? newerArguments(share, path) : olderArguments(share, path);
+  await startHelper(start, {
+    ...files,
+    program,
+    args: [`--socket-path=${files.socket}`, ...args],
+    failure,
+  });
+  chownSync(files.socket, user.uid, user.gid);
+  return files.socket;
+}
+
+/** What the mapping means on this node. */
+async function directory(
+  { services }: GuestStart,
+  dirid: string,
+  failure: (problem: string) => RyokanError,
+): Promise<string> {
+  const { node } = services.settings;
+  const [entry] = dirEntries(requireMapping(services.store, 'dir', dirid), node);
+  const problems = entry ? dirProblems(entry) : [msg('mapping.noEntry')`it has no entry for node ${node}`];
+  if (!entry || problems.length > 0) {
+    throw failure(`mapping '${dirid}' cannot be used: ${problems.join('; ')}`);
+  }
+  return demandGuestFolder(services, entry.path).catch((error: unknown) => {
+    throw failure(`mapping '${dirid}' cannot be used: ${messageOf(error)}`);
+  });
+}
+
+function newerArguments(share: QemuVirtiofs, path: string): string[] {
+  return [
+    `--shared-dir=${path}`,
+    `--cache=${share.cache ?? 'auto'}`,
+    // A file system mounted below is another one to the guest too; else inode numbers would meet.
+    '--announce-submounts',
+    ...(share['direct-io'] ? ['--allow-direct-io'] : []),
+    ...(share['expose-acl'] ? ['--posix-acl'] : []),
+    ...(share['expose-xattr'] || share['expose-acl'] ? ['--xattr'] : []),
+  ];
+}
+
+/** QEMU 7.2's own: it calls `never` `none`, and does not know `metadata`, of which `auto` is the nearest. */
+function olderArguments(share: QemuVirtiofs, path: string): string[] {
+  const cache = { auto: 'auto', always: 'always', metadata: 'auto', never: 'none' }[share.cache ?? 'auto'];
+  const options = [
+    `source=${path}`,
+    `cache=${cache}`,
+    'announce_submounts',
+    ...(share['direct-io'] ? ['allow_direct_io'] : []),
+    ...(share['expose-acl'] ? ['posix_acl'] : []),
+    ...(share['expose-xattr'] || share['expose-acl'] ? ['xattr'] : []),
+  ];
+  return options.flatMap((option) => ['-o', option]);
+}

@@ -1,0 +1,140 @@
+/** Starting and stopping many guests in their startup order. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { parseConfigFile } from './core/config/config-file.ts';
+import { guestLock } from './core/guest-lock.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { type GuestType, guestPrefix, parseGuestPath } from './core/guest-store.ts';
+import { haGuests } from './core/ha-start.ts';
+import { guestsByType } from './guest.ts';
+
+interface Ordered {
+  readonly vmid: number;
+  readonly type: GuestType;
+  /** Guests without an order come last. */
+  readonly order: number;
+  /** Seconds to wait after its start, and for its shutdown. */
+  readonly up: number;
+  readonly down: number | undefined;
+}
+
+/** `order=1,up=30,down=60`, or `1` for the order alone. */
+export function parseStartup(text: string | undefined): {
+  order: number;
+  up: number;
+  down: number | undefined;
+} {
+  const values = new Map<string, number>();
+  for (const part of (text ?? '').split(',')) {
+    const match = /^(?:(order|up|down)=)?(\d+)$/.exec(part);
+    if (match) values.set(match[1] ?? 'order', Number(match[2]));
+  }
+  return {
+    order: values.get('order') ?? Number.MAX_SAFE_INTEGER,
+    up: values.get('up') ?? 0,
+    down: values.get('down'),
+  };
+}
+
+export interface BulkStart {
+  readonly only: ReadonlySet<number> | undefined;
+  /** Also guests without onboot. */
+  readonly force: boolean;
+}
+
+export async function startInOrder(
+  services: GuestServices,
+  options: BulkStart,
+  task: TaskContext,
+): Promise<void> {
+  const wanted = guestsInOrder(
+    services,
+    options.only,
+    task,
+    (properties) => options.force || properties.onboot === '1',
+    // HA starts its guests itself, as soon as it knows that no other node has them.
+  ).filter(({ vmid }) => !haGuests(services.store).has(vmid));
+  for (const [done, guest] of wanted.entries()) {
+    task.signal.throwIfAborted();
+    const { label, isRunning, start } = guestsByType[guest.type];
+    task.progress(done / wanted.length, msg('guest.named')`${label} ${guest.vmid}`);
+    if (isRunning(services.paths, guest.vmid)) continue;
+    try {
+      await guestLock(services, guest.type, guest.vmid, task, () => start(services, guest.vmid, task));
+      task.keep();
+      task.log(msg('guest.startedInBulk')`started ${label} ${guest.vmid}`);
+      if (guest.up > 0 && done < wanted.length - 1)
+        await sleep(guest.up * 1000, undefined, { signal: task.signal });
+    } catch (error) {
+      task.warn(msg('guest.notStartedInBulk')`${label} ${guest.vmid} failed to start: ${textOf(error)}`);
+      await task.takeBack();
+    }
+  }
+}
+
+export interface BulkStop {
+  readonly only: ReadonlySet<number> | undefined;
+  /** Seconds for each guest that has no time of its own. */
+  readonly timeout: number;
+  readonly forceStop: boolean;
+}
+
+/** Guests of the same order are shut down together, the last started first. */
+export async function stopInOrder(
+  services: GuestServices,
+  options: BulkStop,
+  task: TaskContext,
+): Promise<void> {
+  const guests = guestsInOrder(services, options.only, task, () => true).filter((one) =>
+    guestsByType[one.type].isRunning(services.paths, one.vmid),
+  );
+  const groups = new Map<number, Ordered[]>();
+  for (const guest of guests.reverse()) groups.set(guest.order, [...(groups.get(guest.order) ?? []), guest]);
+  let done = 0;
+  for (const group of groups.values()) {
+    const stop = async ({ vmid, type, down }: Ordered): Promise<void> => {
+      const { label, shutDown } = guestsByType[type];
+      try {
+        const limits = { timeout: down ?? options.timeout, forceStop: options.forceStop };
+        await guestLock(services, type, vmid, task, () => shutDown(services, vmid, limits, task));
+        task.log(msg('guest.hasShutDown')`${label} ${vmid} has shut down`);
+      } catch (error) {
+        task.warn(msg('guest.notShutDown')`${label} ${vmid} failed to shut down: ${textOf(error)}`);
+      }
+      task.progress(++done / guests.length, msg('guest.named')`${label} ${vmid}`);
+    };
+    const waiting = group.values();
+    const workers = Number(datacenterOption(services.store, 'max_workers') ?? group.length);
+    await Promise.all(
+      Array.from({ length: workers }, async () => {
+        for (const guest of waiting) await stop(guest);
+      }),
+    );
+  }
+}
+
+function guestsInOrder(
+  services: GuestServices,
+  only: ReadonlySet<number> | undefined,
+  task: TaskContext,
+  wanted: (properties: Readonly<Record<string, string>>) => boolean,
+): Ordered[] {
+  const found: Ordered[] = [];
+  const types = Object.keys(guestsByType) as GuestType[];
+  for (const doc of types.flatMap((type) => services.store.list(guestPrefix(type, services.settings.node)))) {
+    const { vmid, type } = parseGuestPath(doc.path) ?? {};
+    if (vmid === undefined || type === undefined || (only && !only.has(vmid))) continue;
+    try {
+      const { properties } = parseConfigFile(doc.text, doc.path);
+      if (properties.template !== '1' && wanted(properties))
+        found.push({ vmid, type, ...parseStartup(properties.startup) });
+    } catch (error) {
+      task.warn(textOf(error));
+    }
+  }
+  return found.sort((a, b) => a.order - b.order || a.vmid - b.vmid);
+}

@@ -1,0 +1,59 @@
+/**
+ * Which node manages HA. The lock keeps two managers from working against each other; nothing depends on it for its safety, since each
+ * of their decisions is a transaction of its own.
+ */
+
+import { keys, put, read, readAll, remove, sightPrefixes, unchanged } from '../../cluster/fencing/keys.ts';
+import type { HeartbeatSight } from '../../cluster/fencing/peer-liveness.ts';
+import type { EtcdClient } from '../../config-store/etcd/client.ts';
+import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
+import { toNumber } from '../../config-store/etcd/wire.ts';
+
+/** Milliseconds without a sign of the holder after which another node takes its place. */
+const holdTime = 5000;
+const patience = 2000;
+
+export class ManagerLock {
+  /** Revision of this node's last entry; 0 without the lock. */
+  private revision = 0;
+
+  constructor(
+    private readonly node: string,
+    private readonly client: () => Pick<EtcdClient, 'request'> | undefined,
+    private readonly sight: Pick<HeartbeatSight, 'manager' | 'see' | 'seeAnswers'>,
+  ) {}
+
+  get isHeld(): boolean {
+    return this.revision !== 0;
+  }
+
+  async hold(): Promise<boolean> {
+    const holder = this.sight.manager;
+    const isOthers = holder !== undefined && holder.revision !== this.revision && holder.node !== this.node;
+    if (this.revision === 0 && isOthers && performance.now() - holder.at < holdTime) return false;
+    const before = this.revision === 0 ? (holder?.revision ?? 0) : this.revision;
+    const answer = await this.transact([put(keys.manager, this.node), ...sightPrefixes.map(readAll)], before);
+    this.revision = answer?.succeeded ? toNumber(answer.header?.revision) : 0;
+    if (answer?.succeeded) this.sight.seeAnswers(answer.responses);
+    for (const { response_range } of answer?.succeeded ? [] : (answer?.responses ?? []))
+      for (const found of response_range?.kvs ?? []) this.sight.see(found);
+    return this.isHeld;
+  }
+
+  async release(): Promise<void> {
+    if (!this.isHeld) return;
+    const { revision } = this;
+    this.revision = 0;
+    await this.transact([remove(keys.manager)], revision);
+  }
+
+  private async transact(
+    success: readonly object[],
+    revision: number,
+  ): Promise<TransactionResponse | undefined> {
+    const request = { compare: [unchanged(keys.manager, revision)], success, failure: [read(keys.manager)] };
+    return this.client()
+      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + patience)
+      .catch(() => undefined);
+  }
+}

@@ -1,0 +1,175 @@
+/** One round of the manager: reads the world, and works out the next status. */
+import type { Configuration } from '../configuration.ts';
+import type { ManagerEnv, Revised } from '../env.ts';
+import { type EffectiveRules, effectiveRules } from '../placement/effective-rules.ts';
+import { isRunning } from '../placement/load.ts';
+import { Placement } from '../placement/placement.ts';
+import { Rebalancer } from '../placement/rebalance.ts';
+import { Usage } from '../placement/usage.ts';
+import type { NodeFailure } from '../runtime/failure-report.ts';
+import type { Disarm, ManagerStatus } from '../status.ts';
+import { type CrmCommand, parseCrmCommand } from './crm-commands.ts';
+import type { ManagerMemory, ManagerOptions } from './manager.ts';
+import { NodeTable } from './node-table.ts';
+import { ServiceSteps } from './service-steps.ts';
+import { ServiceTable } from './service-table.ts';
+
+export interface RoundResult {
+  readonly status: ManagerStatus;
+  readonly handledCommands: number;
+  readonly failures: readonly NodeFailure[];
+}
+
+/** What all parts of a round work with. */
+export interface RoundView {
+  readonly env: ManagerEnv;
+  readonly configuration: Configuration;
+  readonly rules: EffectiveRules;
+  readonly services: ServiceTable;
+  readonly nodes: NodeTable;
+  readonly placement: Placement;
+  readonly usage: Usage;
+  readonly memory: ManagerMemory;
+  readonly options: ManagerOptions;
+}
+
+/** A service goes through several states in one round, but never so many. */
+const mostSteps = 6;
+
+export class ManagerRound {
+  private readonly view: RoundView;
+  private readonly steps: ServiceSteps;
+  private disarm: Disarm | undefined;
+
+  constructor(
+    private readonly env: ManagerEnv,
+    before: Revised<ManagerStatus> | undefined,
+    memory: ManagerMemory,
+    options: ManagerOptions,
+  ) {
+    const configuration = env.configuration();
+    const load = env.load();
+    const usage = new Usage(configuration.scheduling.mode, load);
+    const services = new ServiceTable(env, before, usage);
+    const nodes = new NodeTable(env, before?.value, memory, options);
+    const rules = rulesOf(configuration, nodes.members);
+    const placement = new Placement({
+      available: () => nodes.available,
+      rules,
+      seats: services.seats,
+      usage,
+      obstacle: (sid, node) => env.obstacle(sid, node),
+    });
+    this.view = { env, configuration, rules, services, nodes, placement, usage, memory, options };
+    this.steps = new ServiceSteps(this.view);
+    this.disarm = before?.value.disarm;
+  }
+
+  async run(): Promise<RoundResult> {
+    const { services, nodes } = this.view;
+    const lines = this.env.commands();
+    const commands = lines.flatMap((line) => this.read(line) ?? []);
+    for (const command of commands) this.obey(command);
+    if (this.disarm) this.proceedDisarming(this.disarm);
+    else this.syncWithConfiguration();
+    for (const command of commands) if ('sid' in command) this.steps.command(command);
+    for (let step = 0; step < mostSteps && this.steps.advance(this.disarm !== undefined); step++);
+    await this.steps.recover();
+    if (!this.disarm) new Rebalancer(this.view).run();
+    return {
+      status: {
+        master_node: this.env.node,
+        timestamp: this.env.date(),
+        node_status: nodes.toRecord(services),
+        service_status: services.toRecord(),
+        ...nodes.requests(),
+        ...(this.disarm ? { disarm: this.disarm } : {}),
+      },
+      handledCommands: lines.length,
+      failures: this.failures(),
+    };
+  }
+
+  /** Nodes whose services have turned out in this round to run there no longer. */
+  private failures(): NodeFailure[] {
+    const { fenced } = this.steps;
+    return [...new Set(fenced.values())].map((node) => {
+      const own = [...fenced].filter(([, from]) => from === node);
+      const placeOf = (sid: string) => {
+        const now = this.view.services.get(sid)?.node;
+        return now === node ? undefined : now;
+      };
+      return { node, services: new Map(own.map(([sid]) => [sid, placeOf(sid)])) };
+    });
+  }
+
+  private read(line: string): CrmCommand | undefined {
+    const command = parseCrmCommand(line);
+    if (command) this.env.log('info', `got crm command: ${line}`);
+    else this.env.log('warning', `ignoring command '${line}': it is not known`);
+    return command;
+  }
+
+  /** Commands for nodes and for HA as a whole; those for services come after new services have been added. */
+  private obey(command: CrmCommand): void {
+    if (command.kind === 'maintenance') this.view.nodes.request(command.node, command.on);
+    if (command.kind === 'disarm') this.disarm = { mode: command.mode, state: 'disarming' };
+    if (command.kind === 'arm') this.disarm = undefined;
+  }
+
+  /** Adds services that are new, and forgets those that HA no longer has to care for. */
+  private syncWithConfiguration(): void {
+    const { configuration, services, env } = this.view;
+    const load = env.load();
+    // As in all later rounds.
+    const ordered = [...configuration.services].sort(([a], [b]) => (a < b ? -1 : 1));
+    for (const [sid, { state, node }] of ordered) {
+      if (state === 'ignored' || node === undefined || services.get(sid)) continue;
+      // Guests that run already have their place before others look for one.
+      const start = isRunning(load, sid, node) ? 'started' : 'request_start';
+      services.add(sid, state === 'started' ? start : 'request_stop', node);
+    }
+    for (const [sid] of services.entries()) {
+      const config = configuration.services.get(sid);
+      if (!config) services.remove(sid, 'no config');
+      else if (config.state === 'ignored') services.remove(sid, 'ignored state requested');
+      else if (config.node === undefined) services.remove(sid, 'its guest does not exist');
+    }
+  }
+
+  /** Waits for what is under way, then lets go of all services, then of the agents' protection. */
+  private proceedDisarming({ mode, state }: Disarm): void {
+    if (state === 'disarmed') return;
+    const { services, nodes } = this.view;
+    if (services.all.some((one) => isUnderWay.has(one.state))) return;
+    for (const [sid, status] of services.entries()) {
+      if (mode === 'ignore') services.remove(sid, 'HA is disarmed');
+      else if (status.state !== 'freeze')
+        services.change(sid, 'freeze', { running: status.state === 'started' ? 1 : status.running });
+    }
+    const guarded = nodes.online.filter((node) => this.env.agentStatus(node)?.state === 'active');
+    if (guarded.length > 0) return;
+    this.env.log('info', 'HA is disarmed');
+    this.disarm = { mode, state: 'disarmed' };
+  }
+}
+
+const isUnderWay: ReadonlySet<string> = new Set([
+  'fence',
+  'recovery',
+  'migrate',
+  'relocate',
+  'request_start_balance',
+]);
+
+const known = new WeakMap<Configuration, { readonly nodes: string; readonly rules: EffectiveRules }>();
+
+/** Worked out anew only when something has changed. */
+function rulesOf(configuration: Configuration, nodes: readonly string[]): EffectiveRules {
+  const key = nodes.join(' ');
+  const before = known.get(configuration);
+  if (before?.nodes === key) return before.rules;
+  const rules = effectiveRules(configuration.rules, nodes);
+  known.set(configuration, { nodes: key, rules });
+  return rules;
+}

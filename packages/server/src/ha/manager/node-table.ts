@@ -1,0 +1,95 @@
+/** The nodes in one round of the manager. */
+import type { ManagerEnv } from '../env.ts';
+import type { AgentMode, ManagerStatus, NodeState } from '../status.ts';
+import type { ManagerMemory, ManagerOptions } from './manager.ts';
+import type { ServiceTable } from './service-table.ts';
+
+export class NodeTable {
+  /** All nodes of the cluster. */
+  readonly members: readonly string[];
+  /** Those whose heartbeats arrive. */
+  readonly online: readonly string[];
+  private readonly before: Readonly<Record<string, NodeState>>;
+  private readonly maintenance: Set<string>;
+
+  constructor(
+    private readonly env: ManagerEnv,
+    before: ManagerStatus | undefined,
+    private readonly memory: ManagerMemory,
+    private readonly options: ManagerOptions,
+  ) {
+    const sights = env.nodes();
+    this.members = sights.map(({ name }) => name);
+    this.online = sights.filter(({ online }) => online).map(({ name }) => name);
+    this.before = before?.node_status ?? {};
+    const requests = Object.entries(before?.node_request ?? {});
+    this.maintenance = new Set(requests.filter(([, one]) => one.maintenance === 1).map(([name]) => name));
+    for (const name of this.online) memory.offlineSince.delete(name);
+    const offline = [...this.members, ...Object.keys(this.before)].filter(
+      (name) => !this.online.includes(name),
+    );
+    for (const name of offline) if (!memory.offlineSince.has(name)) memory.offlineSince.set(name, env.now());
+  }
+
+  isOnline(node: string): boolean {
+    return this.online.includes(node);
+  }
+
+  /** Silent for long enough that its services have to be started elsewhere. */
+  isLost(node: string): boolean {
+    const since = this.memory.offlineSince.get(node);
+    return since !== undefined && this.env.now() - since >= this.options.fenceDelay;
+  }
+
+  agentMode(node: string): AgentMode {
+    return this.env.agentStatus(node)?.mode ?? 'active';
+  }
+
+  isInMaintenance(node: string): boolean {
+    return this.maintenance.has(node) || this.agentMode(node) === 'maintenance';
+  }
+
+  /** Nodes that may get services. Read anew by each question, since commands change it. */
+  get available(): readonly string[] {
+    return this.online.filter((node) => !this.isInMaintenance(node) && this.agentMode(node) === 'active');
+  }
+
+  request(node: string, maintenance: boolean): void {
+    if (!this.members.includes(node))
+      return this.env.log(
+        'warning',
+        `cannot change the maintenance mode of node '${node}': it does not exist`,
+      );
+    if (maintenance) this.maintenance.add(node);
+    else this.maintenance.delete(node);
+  }
+
+  requests(): Pick<ManagerStatus, 'node_request'> {
+    if (this.maintenance.size === 0) return {};
+    return {
+      node_request: Object.fromEntries(
+        [...this.maintenance].sort().map((name) => [name, { maintenance: 1 as const }]),
+      ),
+    };
+  }
+
+  toRecord(services: ServiceTable): Record<string, NodeState> {
+    const fenced = new Set(services.all.filter(({ state }) => state === 'fence').map(({ node }) => node));
+    const inUse = new Set(services.all.map(({ node }) => node));
+    const gone = Object.keys(this.before).filter((name) => !this.members.includes(name) && inUse.has(name));
+    const states = [...this.members, ...gone]
+      .sort()
+      .map((name) => [name, this.stateOf(name, fenced)] as const);
+    for (const [name, state] of states) {
+      const old = this.before[name] ?? 'unknown';
+      if (old !== state) this.env.log('info', `node '${name}': state changed from '${old}' => '${state}'`);
+    }
+    return Object.fromEntries(states);
+  }
+
+  private stateOf(name: string, fenced: ReadonlySet<string>): NodeState {
+    if (this.isOnline(name)) return this.isInMaintenance(name) ? 'maintenance' : 'online';
+    if (fenced.has(name)) return 'fence';
+    return this.members.includes(name) ? 'unknown' : 'gone';
+  }
+}

@@ -1,0 +1,380 @@
+/** The steps of services from state to state, as the manager orders them. */
+import type { ServiceConfig } from '../configuration.ts';
+import { isRunning } from '../placement/load.ts';
+import type { AgentResult, ServiceState, ServiceStatus } from '../status.ts';
+import type { CrmCommand } from './crm-commands.ts';
+import type { RoundView } from './manager-round.ts';
+import type { Particulars } from './service-table.ts';
+
+type ServiceCommand = Extract<CrmCommand, { readonly sid: string }>;
+
+/** States in which a service needs its node: when that is lost, it has to be started elsewhere. */
+const needsNode: ReadonlySet<ServiceState> = new Set([
+  'request_start',
+  'request_start_balance',
+  'started',
+  'request_stop',
+  'migrate',
+  'relocate',
+]);
+
+const moving: ReadonlySet<ServiceState> = new Set(['migrate', 'relocate', 'request_start_balance']);
+
+export class ServiceSteps {
+  /** Services that turned out not to run on their failed nodes any longer, and these nodes. */
+  readonly fenced = new Map<string, string>();
+
+  constructor(private readonly view: RoundView) {}
+
+  /** Notes a user's command; it is obeyed when the service is started or stopped. */
+  command(command: ServiceCommand): void {
+    const { services, nodes, placement } = this.view;
+    const refuse = (reason: string) =>
+      this.log('error', `cannot ${command.kind} service '${command.sid}': ${reason}`);
+    const status = services.get(command.sid);
+    if (!status) return refuse('it is not managed');
+    if (command.kind === 'stop') {
+      services.note(command.sid, { cmd: ['stop', String(command.timeout)] });
+      return;
+    }
+    if (status.state === 'error') return refuse('it is in state error');
+    if (!nodes.isOnline(command.node)) return refuse(`node '${command.node}' is not online`);
+    if (nodes.isInMaintenance(command.node)) return refuse(`node '${command.node}' is in maintenance mode`);
+    const group = placement.groupOf(command.sid);
+    const refusal = placement.refusal(command.sid, command.node);
+    if (refusal === 'node-affinity') return refuse(`a rule keeps it off node '${command.node}'`);
+    if (refusal === 'resource-affinity')
+      return refuse(`it must not run with ${placement.opponentsOn(command.sid, command.node).join(', ')}`);
+    for (const sid of group) services.note(sid, { cmd: [command.kind, command.node] });
+  }
+
+  /** One step of each service. False: nothing has changed. */
+  advance(isDisarming: boolean): boolean {
+    const { services, configuration } = this.view;
+    const before = services.changes;
+    for (const [sid, status] of services.entries()) {
+      const config = configuration.services.get(sid);
+      if (!config || config.node === undefined) continue;
+      if (isDisarming && !moving.has(status.state) && status.state !== 'fence') continue;
+      this.step(sid, status, config, config.node);
+    }
+    return services.changes !== before;
+  }
+
+  private step(sid: string, status: ServiceStatus, config: ServiceConfig, owner: string): void {
+    if (moving.has(status.state) && owner === status.target) return this.arrive(sid, status, config);
+    if (owner !== status.node) return this.adopt(sid, status, config, owner);
+    if (this.loseNode(sid, status) || this.freeze(sid, status)) return;
+    switch (status.state) {
+      case 'request_start':
+        return this.requestStart(sid, status, config);
+      case 'started':
+        return this.started(sid, status, config);
+      case 'request_stop':
+        return this.requestStop(sid, status);
+      case 'stopped':
+        return this.stopped(sid, status, config);
+      case 'migrate':
+      case 'relocate':
+      case 'request_start_balance':
+        return this.move(sid, status);
+      case 'fence':
+        return this.fence(sid, status, config);
+      case 'freeze':
+        return this.thaw(sid, status, config);
+      case 'error':
+        return this.leaveError(sid, status, config);
+      default:
+    }
+  }
+
+  /** Its guest belongs to another node than the manager has written down: the user, or an earlier manager, has moved it. */
+  private adopt(sid: string, status: ServiceStatus, config: ServiceConfig, owner: string): void {
+    this.log('info', `service '${sid}' belongs to node '${owner}' now`);
+    const state = status.state === 'stopped' || status.state === 'error' ? status.state : resumed(config, {});
+    this.change(sid, state, { ...kept(status), node: owner });
+  }
+
+  private loseNode(sid: string, status: ServiceStatus): boolean {
+    const { nodes } = this.view;
+    const { node, state } = status;
+    if (!needsNode.has(state) || nodes.isOnline(node)) return false;
+    if (nodes.isLost(node)) this.change(sid, 'fence', keptInPlace(status));
+    return true;
+  }
+
+  /** The agent of its node restarts and asks that the manager leaves everything as it is. */
+  private freeze(sid: string, status: ServiceStatus): boolean {
+    const { nodes } = this.view;
+    const isSteady = ['request_start', 'started', 'request_stop', 'stopped'].includes(status.state);
+    if (!isSteady || !nodes.isOnline(status.node) || nodes.agentMode(status.node) !== 'restart') return false;
+    this.change(sid, 'freeze', keptInPlace(status));
+    return true;
+  }
+
+  private thaw(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { nodes } = this.view;
+    if (!nodes.isOnline(status.node) || nodes.agentMode(status.node) === 'restart') return;
+    this.change(sid, resumed(config, status), keptInPlace(status));
+  }
+
+  private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { configuration, nodes, placement, env } = this.view;
+    if (config.state !== 'started') return this.change(sid, 'request_stop');
+    // It moves live if it has to.
+    if (isRunning(env.load(), sid, status.node)) return this.change(sid, 'started', kept(status));
+    const mayStay =
+      nodes.available.includes(status.node) && placement.refusal(sid, status.node) === undefined;
+    const isFree = configuration.scheduling.rebalanceOnStart && status.cmd === undefined;
+    const verdict = placement.judge(sid, status.node);
+    const isRight = mayStay && (verdict === 'stay' || (verdict === 'should' && !config.failback));
+    if (isRight && !isFree) return this.change(sid, 'started', kept(status));
+    const target = this.hasJustFailed(sid)
+      ? undefined
+      : placement.choose(sid, isFree ? {} : { prefer: status.node });
+    if (target !== undefined && target !== status.node)
+      return this.change(sid, 'request_start_balance', { ...kept(status), target });
+    if (mayStay) return this.change(sid, 'started', kept(status));
+    if (!this.makeRoom(sid)) this.wait(sid, 'no node can start it at present');
+  }
+
+  private started(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { services, nodes } = this.view;
+    const [command, argument = ''] = status.cmd ?? [];
+    if (command === 'stop') return this.change(sid, 'request_stop', { timeout: Number(argument) });
+    if (config.state !== 'started') return this.change(sid, 'request_stop');
+    const result = this.resultOf(sid, status);
+    if (result && result.exit_code !== 0) return this.startFailed(sid, status, config);
+    if (result && !status.running) services.note(sid, { running: 1, failed_nodes: undefined });
+    // It is being started: that ends first, unless its node no longer does such things.
+    if (!result && nodes.available.includes(status.node)) return;
+    // The agent of a node that shuts down stops its services itself, and others take them over.
+    if (nodes.agentMode(status.node) === 'shutdown') return;
+    if (command)
+      return this.obey(sid, status, argument, command === 'migrate' ? this.usualMove(sid) : 'relocate');
+    this.improve(sid, services.get(sid) ?? status, config);
+  }
+
+  /** The agent has tried as often as it may. */
+  private startFailed(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { placement, services } = this.view;
+    const failed = [...(status.failed_nodes ?? []), status.node];
+    if (failed.length > config.maxRelocate) {
+      this.log(
+        'error',
+        `recovery policy for service ${sid} failed, entering error state. Failed nodes: ${failed.join(', ')}`,
+      );
+      return this.change(sid, 'error', { failed_nodes: failed });
+    }
+    const target = placement.choose(sid, { failed });
+    if (target === undefined) {
+      const nodes = [...new Set(failed)].join(', ');
+      this.log(
+        'warning',
+        `service ${sid} has failed to start on ${nodes}; trying again on node '${status.node}'`,
+      );
+      return this.change(sid, 'started', { ...kept(status), failed_nodes: failed });
+    }
+    this.log('warning', `starting service ${sid} on node '${status.node}' failed, relocating service.`);
+    this.change(sid, 'relocate', { ...kept(status), target, failed_nodes: failed });
+    for (const other of placement.groupOf(sid))
+      if (other !== sid) services.note(other, { cmd: ['migrate', target] });
+  }
+
+  /** Looks for a better node than the one where it runs. */
+  private improve(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { services, nodes, placement } = this.view;
+    const { node, maintenance_node: home } = status;
+    if (this.hasJustFailed(sid)) return;
+    if (home !== undefined && nodes.available.includes(home)) {
+      if (home === node) services.note(sid, { maintenance_node: undefined });
+      else if (placement.refusal(sid, home) === undefined) return this.order(sid, home, this.usualMove(sid));
+    }
+    const verdict = placement.judge(sid, node);
+    if (verdict === 'stay' || (verdict === 'should' && !config.failback)) return;
+    const target = placement.choose(sid, { without: [node] });
+    if (target === undefined)
+      return this.wait(sid, `it should leave node '${node}', but no other node can run it`);
+    const isAway = nodes.isInMaintenance(node);
+    this.order(sid, target, this.usualMove(sid), isAway ? { maintenance_node: home ?? node } : {});
+  }
+
+  private requestStop(sid: string, status: ServiceStatus): void {
+    // A stop by force overtakes a shutdown that takes too long.
+    if (status.cmd?.[0] === 'stop')
+      return this.change(sid, 'request_stop', { timeout: Number(status.cmd[1]) });
+    const result = this.resultOf(sid, status);
+    if (!result) return;
+    if (result.exit_code === 0) return this.change(sid, 'stopped', status.cmd ? { cmd: status.cmd } : {});
+    this.log('error', `service '${sid}' cannot be stopped`);
+    this.view.memory.failedMoves.set(sid, this.view.env.now());
+    this.change(sid, 'error', { running: 1 });
+  }
+
+  /** Disabling it is the only way. One that still runs keeps its place until it has ended. */
+  private leaveError(sid: string, { running }: ServiceStatus, { state }: ServiceConfig): void {
+    if (state !== 'disabled' || (running && this.hasJustFailed(sid))) return;
+    this.change(sid, running ? 'request_stop' : 'stopped');
+  }
+
+  private stopped(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const [command, argument = ''] = status.cmd ?? [];
+    if (command === 'stop') this.view.services.note(sid, { cmd: undefined });
+    else if (command && this.view.nodes.isOnline(status.node))
+      return this.obey(sid, status, argument, 'relocate');
+    if (config.state === 'started') this.change(sid, 'request_start', kept(status));
+  }
+
+  private obey(sid: string, status: ServiceStatus, target: string, kind: 'migrate' | 'relocate'): void {
+    const { nodes, placement } = this.view;
+    // Much may have happened since the command was accepted.
+    const isPossible = nodes.available.includes(target) && placement.refusal(sid, target) === undefined;
+    if (target !== status.node && isPossible) return this.order(sid, target, kind);
+    this.log('info', `service '${sid}' stays on node '${status.node}'`);
+    this.view.services.note(sid, { cmd: undefined });
+  }
+
+  private move(sid: string, status: ServiceStatus): void {
+    const result = this.resultOf(sid, status);
+    // After a success the new owner shows up in the configuration, see `step`.
+    if (!result || result.exit_code === 0) return;
+    this.log('error', `service '${sid}' could not be moved to node '${status.target}'`);
+    this.view.memory.failedMoves.set(sid, this.view.env.now());
+    const { maintenance_node, failed_nodes } = status;
+    const state = status.state === 'request_start_balance' ? 'request_start' : 'started';
+    this.change(sid, state, { maintenance_node, failed_nodes });
+  }
+
+  private arrive(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    this.change(sid, wanted(config), { ...kept(status), node: status.target ?? status.node });
+  }
+
+  private fence(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { nodes, env } = this.view;
+    // Silent for a moment only. Its agent starts what the guard has killed in the meantime.
+    if (nodes.isOnline(status.node)) return this.change(sid, resumed(config, status), keptInPlace(status));
+    if (!env.isFenced(status.node)) return;
+    this.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
+    this.fenced.set(sid, status.node);
+    this.change(sid, 'recovery', kept(status));
+  }
+
+  /** Gives the services of fenced nodes to others. */
+  async recover(): Promise<void> {
+    const { services, configuration, nodes, placement, env } = this.view;
+    for (const [sid, status] of services.entries()) {
+      const config = configuration.services.get(sid);
+      if (status.state !== 'recovery' || config?.node !== status.node) continue;
+      if (nodes.isOnline(status.node)) {
+        this.change(sid, resumed(config, status), kept(status));
+        continue;
+      }
+      const target = placement.choose(sid);
+      if (target === undefined) {
+        if (!this.makeRoom(sid)) this.wait(sid, 'no node can take it over at present');
+        continue;
+      }
+      const move = { sid, from: status.node, to: target, epoch: env.epoch(sid) };
+      if (!(await env.takeOver(move))) continue;
+      this.log('info', `recover service '${sid}' from fenced node '${status.node}' to node '${target}'`);
+      this.change(sid, wanted(config), { ...kept(status), node: target });
+    }
+  }
+
+  /**
+   * Moves a service that keeps this one off the only nodes that it may use, and if need be another one before that. What is
+   * left to move follows in the next rounds, as long as the service waits.
+   */
+  private makeRoom(sid: string, tried = new Set([sid])): boolean {
+    const { nodes, placement, services } = this.view;
+    for (const node of nodes.available) {
+      if (placement.refusal(sid, node) !== 'resource-affinity') continue;
+      for (const opponent of placement.opponentsOn(sid, node)) {
+        const status = services.get(opponent);
+        // One that is moving already makes room by itself.
+        if (status?.target !== undefined && status.target !== node) return true;
+        if (
+          tried.has(opponent) ||
+          status?.state !== 'started' ||
+          !status.running ||
+          this.hasJustFailed(opponent)
+        )
+          continue;
+        tried.add(opponent);
+        const target = placement.choose(opponent, { without: [node] });
+        if (target === undefined) {
+          if (this.makeRoom(opponent, tried)) return true;
+          continue;
+        }
+        this.log('info', `service '${opponent}' makes room for '${sid}'`);
+        this.order(opponent, target, this.usualMove(opponent));
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private order(
+    sid: string,
+    target: string,
+    kind: 'migrate' | 'relocate',
+    particulars: Particulars = {},
+  ): void {
+    this.log('info', `${kind} service '${sid}' to node '${target}'`);
+    this.change(sid, kind, { target, ...particulars });
+  }
+
+  /** Containers cannot move while they run. */
+  private usualMove(sid: string): 'migrate' | 'relocate' {
+    return sid.startsWith('vm:') ? 'migrate' : 'relocate';
+  }
+
+  private resultOf(sid: string, { node, uid }: ServiceStatus): AgentResult | undefined {
+    const result = this.view.env.agentStatus(node)?.results[uid];
+    return result?.sid === sid ? result : undefined;
+  }
+
+  private hasJustFailed(sid: string): boolean {
+    const { memory, env, options } = this.view;
+    const time = memory.failedMoves.get(sid);
+    return time !== undefined && env.now() - time < options.moveRetry;
+  }
+
+  private change(sid: string, state: ServiceState, particulars: Particulars = {}): void {
+    this.view.memory.waiting.delete(sid);
+    this.view.services.change(sid, state, particulars);
+  }
+
+  /** Says once why nothing happens. */
+  private wait(sid: string, reason: string): void {
+    const { waiting } = this.view.memory;
+    if (waiting.get(sid) === reason) return;
+    waiting.set(sid, reason);
+    this.log('warning', `service '${sid}': ${reason}`);
+  }
+
+  private log(level: 'info' | 'warning' | 'error', text: string): void {
+    this.view.env.log(level, text);
+  }
+}
+
+const wanted = ({ state }: ServiceConfig): ServiceState => (state === 'started' ? 'started' : 'request_stop');
+
+/** For a service that is left where it was: a guest that does not run yet is placed first. */
+function resumed(config: ServiceConfig, { running }: Pick<ServiceStatus, 'running'>): ServiceState {
+  if (config.state !== 'started') return 'request_stop';
+  return running ? 'started' : 'request_start';
+}
+
+/** Also that it had its place there, and goes on in it. */
+const keptInPlace = (status: ServiceStatus): Particulars => ({
+  ...kept(status),
+  running: status.state === 'started' || moving.has(status.state) ? 1 : status.running,
+});
+
+/** What outlives a change of state, unless it has been done. */
+function kept(status: ServiceStatus | undefined): Particulars {
+  if (!status) return {};
+  const { cmd, failed_nodes, maintenance_node } = status;
+  return { cmd, failed_nodes, maintenance_node };
+}

@@ -1,0 +1,139 @@
+/**
+ * Guests of a node that is gone go on here. Nothing but a person can know that it is powered off: a node that does not answer
+ * may still run its guests, and two running copies destroy their disks.
+ */
+import { connect } from 'node:net';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { addressesOf, readMembers } from '../cluster/members-document.ts';
+import { guestLock } from '../guests/core/guest-lock.ts';
+import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
+import {
+  type GuestType,
+  guestPrefix,
+  parseGuestPath,
+  readGuest,
+  unlocked,
+} from '../guests/core/guest-store.ts';
+import { handOver } from '../guests/core/ownership.ts';
+import { kindOf } from '../guests/guest-kinds.ts';
+import { seizeDisks } from '../guests/storage-fencing.ts';
+import { replicaAge } from '../replication/jobs.ts';
+import { adoptReplica } from '../replication/target/promote.ts';
+
+/** Milliseconds for a sign of life. */
+const answerTime = 2000;
+
+export interface Recovery {
+  readonly source: string;
+  /** All of the node's without it. */
+  readonly only: ReadonlySet<number> | undefined;
+}
+
+/** What forbids it: the node is this one, has no guests, or answers. */
+export async function demandRecoverable(services: GuestServices, { source }: Recovery): Promise<void> {
+  const { store, settings } = services;
+  if (source === settings.node)
+    throw new RyokanError(
+      'parameter',
+      msg('cluster.recoverSameNode')`The guests of '${source}' already belong to this node`,
+    );
+  if (guestsOf(services, source).length === 0)
+    throw new RyokanError('not-found', msg('cluster.recoverNoGuests')`Node '${source}' has no guests`);
+  const member = readMembers(store)?.nodes[source];
+  const signs = member ? await Promise.all(addressesOf(member).map((one) => answers(one, member.port))) : [];
+  if (signs.includes(true))
+    throw new RyokanError(
+      'state',
+      msg(
+        'cluster.recoverNodeAnswers',
+      )`Node '${source}' responds, so it is not powered off. Migrate its guests instead, or power it off first`,
+    );
+}
+
+/** Resolves to the VMIDs of the guests that belong to this node now; warns of each that has to stay. */
+export async function recoverGuests(
+  services: GuestServices,
+  recovery: Recovery,
+  author: string,
+  context: ChangeContext,
+): Promise<number[]> {
+  await demandRecoverable(services, recovery);
+  const { store, settings } = services;
+  const recovered: number[] = [];
+  for (const { type, vmid } of guestsOf(services, recovery.source)) {
+    context.signal.throwIfAborted();
+    if (recovery.only && !recovery.only.has(vmid)) continue;
+    const { label } = kindOf(services, vmid);
+    try {
+      await demandDisksHere(services, type, recovery.source, vmid);
+      const age = replicaAge(store, vmid, settings.node, []);
+      const move = { type, vmid, from: recovery.source, to: settings.node };
+      // What had locked it has ended with the node.
+      await handOver(store, move, author, unlocked);
+      await seizeDisks(services, type, vmid);
+      await guestLock(services, type, vmid, context, () => adoptReplica(services, vmid, context));
+      recovered.push(vmid);
+      context.log(msg('guest.recovered')`${label} ${vmid} now belongs to node ${settings.node}`);
+      if (age !== undefined)
+        context.warn(
+          msg(
+            'replication.recovered',
+          )`${label} ${vmid} continues from its copy, which is ${Math.ceil(age / 60_000)} minutes old`,
+        );
+    } catch (error) {
+      context.warn(msg('guest.notRecovered')`${label} ${vmid} was not recovered: ${textOf(error)}`);
+    }
+  }
+  return recovered;
+}
+
+function guestsOf({ store }: GuestServices, node: string): { type: GuestType; vmid: number }[] {
+  const types = ['qemu', 'lxc'] as const;
+  return types
+    .flatMap((type) => store.list(guestPrefix(type, node)))
+    .flatMap(({ path }) => parseGuestPath(path) ?? [])
+    .sort((a, b) => a.vmid - b.vmid);
+}
+
+/** Disks on the machine that is gone cannot be had here. */
+async function demandDisksHere(
+  services: GuestServices,
+  type: GuestType,
+  node: string,
+  vmid: number,
+): Promise<void> {
+  const { properties } = readGuest(services.store, type, node, vmid).file;
+  for (const { key, volid } of kindOf(services, vmid).disksOf(properties)) {
+    const name = volid.split(':')[0] ?? '';
+    const { shared, active } = await services.storage.summary(name);
+    const hasCopy = replicaAge(services.store, vmid, services.settings.node, [volid]) !== undefined;
+    if (!shared && !hasCopy)
+      throw new RyokanError(
+        'state',
+        msg(
+          'cluster.recoverLocalDisk',
+        )`its disk ${key} is on storage '${name}' of node '${node}', which is not shared. Restore the guest from a backup`,
+      );
+    if (!active)
+      throw new RyokanError(
+        'state',
+        msg(
+          'cluster.recoverStorageOffline',
+        )`storage '${name}' with its disk ${key} is not available on this node`,
+      );
+  }
+}
+
+function answers(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: answerTime });
+    const end = (answer: boolean) => {
+      socket.destroy();
+      resolve(answer);
+    };
+    socket.once('connect', () => end(true));
+    socket.once('error', () => end(false));
+    socket.once('timeout', () => end(false));
+  });
+}

@@ -1,0 +1,48 @@
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { armHa, disarmHa } from './pause.ts';
+
+let root: string;
+let store: MemoryStore;
+const signal = AbortSignal.timeout(10_000);
+
+const status = (more: object) =>
+  store.commit(
+    [],
+    [{ path: 'ha/manager_status', text: JSON.stringify({ timestamp: Date.now() / 1000, ...more }) }],
+  );
+
+beforeEach(async () => {
+  root = mkdtempSync(join(tmpdir(), 'ryokan-ha-'));
+  store = new MemoryStore();
+  await store.commit([], [{ path: 'cluster.json', text: '{"nodes":{}}' }]);
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+test('HA is disarmed for a trial, and armed again by whoever comes first', async () => {
+  await status({});
+  // The manager's round.
+  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
+  const host = { paths: { root }, store };
+  await disarmHa(host, signal);
+  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
+  await armHa(host);
+  await armHa(host);
+  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\narm-ha\n');
+});
+
+test.each([
+  ['HA is not in use', undefined],
+  ['a user has disarmed it', { disarm: { mode: 'ignore', state: 'disarmed' } }],
+  ['no manager acts', { timestamp: 1 }],
+])('nothing is asked of HA when %s', async (_when, more) => {
+  if (more) await status(more);
+  const host = { paths: { root }, store };
+  await disarmHa(host, signal);
+  await armHa(host);
+  expect(store.get('ha/crm_commands')).toBeUndefined();
+  expect(existsSync(join(root, 'ha-disarmed-for-network'))).toBe(false);
+});

@@ -1,0 +1,69 @@
+/** Migrations that would even out the load, over all guests of the cluster: what a user may look at before it is done. */
+
+import type { Present } from '../forecast.ts';
+import { effectiveRules } from './effective-rules.ts';
+import { Placement } from './placement.ts';
+import { bestMove, imbalanceOf } from './rebalance.ts';
+import { Usage } from './usage.ts';
+
+export interface PlannedMove {
+  readonly sid: string;
+  readonly from: string;
+  readonly to: string;
+  /** Afterwards, as a fraction. */
+  readonly imbalance: number;
+}
+
+const mostMoves = 10;
+
+export function balancePlan(present: Present): {
+  readonly imbalance: number;
+  readonly moves: readonly PlannedMove[];
+} {
+  const { configuration, load } = present;
+  const { scheduling } = configuration;
+  const nodes = present.nodes.filter(({ online }) => online).map(({ name }) => name);
+  const usage = new Usage(scheduling.mode === 'static' ? 'static' : 'dynamic', load);
+  usage.addOthers(new Set());
+  const rules = effectiveRules(
+    configuration.rules,
+    present.nodes.map(({ name }) => name),
+  );
+  const running = new Map(
+    [...load.guests].filter(([, guest]) => guest.running && nodes.includes(guest.node)),
+  );
+  const seats = new Map([...running].map(([sid, { node }]) => [sid, { node }]));
+  const placement = new Placement({
+    available: () => nodes,
+    rules,
+    seats,
+    usage,
+    obstacle: present.obstacle,
+  });
+  const imbalance = imbalanceOf(usage, nodes);
+  const moves: PlannedMove[] = [];
+  const settled = new Set<string>();
+  while (moves.length < mostMoves && imbalanceOf(usage, nodes) > scheduling.threshold) {
+    const candidates = [...seats].flatMap(([sid, { node }]) => {
+      const group = placement.groupOf(sid).filter((one) => seats.has(one));
+      if (group[0] !== sid || settled.has(sid)) return [];
+      const targets = nodes.filter(
+        (other) =>
+          other !== node &&
+          placement.refusal(sid, other) === undefined &&
+          placement.isAsGood(sid, other, node),
+      );
+      return targets.length === 0 ? [] : [{ sids: group, from: node, targets }];
+    });
+    const move = bestMove(candidates, usage, nodes, scheduling);
+    if (!move) break;
+    settled.add(move.sid);
+    for (const sid of placement.groupOf(move.sid)) {
+      if (!seats.has(sid)) continue;
+      usage.shift(sid, move.from, move.to);
+      seats.set(sid, { node: move.to });
+      moves.push({ sid, from: move.from, to: move.to, imbalance: move.after });
+    }
+  }
+  return { imbalance, moves };
+}

@@ -1,0 +1,153 @@
+/**
+ * Evens out the load of the nodes by moving services, one at a time: when the imbalance has lasted, and only if a move reduces
+ * it clearly. Counts the load of all guests. `planMoves` shows the same moves beforehand.
+ */
+import type { Scheduling } from '../configuration.ts';
+import type { RoundView } from '../manager/manager-round.ts';
+import type { Usage } from './usage.ts';
+
+export interface Move {
+  readonly sid: string;
+  readonly from: string;
+  readonly to: string;
+  /** Imbalance before and after, as fractions. */
+  readonly before: number;
+  readonly after: number;
+}
+
+export class Rebalancer {
+  constructor(private readonly view: RoundView) {}
+
+  run(): void {
+    const { configuration, memory, env, options, services } = this.view;
+    const { scheduling } = configuration;
+    if (!scheduling.autoRebalance || scheduling.mode === 'basic') return;
+    const isCalm = services.all.every(({ state }) =>
+      ['started', 'stopped', 'error', 'freeze'].includes(state),
+    );
+    if (!isCalm || this.imbalance() <= scheduling.threshold) {
+      memory.imbalancedSince = undefined;
+      return;
+    }
+    memory.imbalancedSince ??= env.now();
+    if (env.now() - memory.imbalancedSince < scheduling.holdDuration * options.balanceRound) return;
+    const move = bestMove(this.candidates(), this.view.usage, this.nodes(), scheduling);
+    if (!move) return;
+    memory.imbalancedSince = undefined;
+    const percent = (value: number) => `${Math.round(value * 100)} %`;
+    env.log(
+      'info',
+      `auto rebalance: imbalance ${percent(move.before)}, ${percent(move.after)} after this move`,
+    );
+    for (const sid of this.view.placement.groupOf(move.sid))
+      if (services.get(sid)) {
+        env.log('info', `migrate service '${sid}' to node '${move.to}'`);
+        services.change(sid, sid.startsWith('vm:') ? 'migrate' : 'relocate', { target: move.to });
+      }
+  }
+
+  private imbalance(): number {
+    return imbalanceOf(this.view.usage, this.nodes());
+  }
+
+  private nodes(): readonly string[] {
+    return this.view.nodes.available;
+  }
+
+  /** Each group of services with the nodes that it may move to. */
+  private candidates(): Candidate[] {
+    const { services, configuration, placement, nodes } = this.view;
+    return services.entries().flatMap(([sid, status]) => {
+      const group = placement.groupOf(sid).filter((one) => services.get(one));
+      if (group[0] !== sid || status.state !== 'started') return [];
+      const isMovable = group.every(
+        (one) => services.get(one)?.running === 1 && configuration.services.get(one)?.autoRebalance,
+      );
+      if (!isMovable || !nodes.available.includes(status.node)) return [];
+      const targets = nodes.available.filter(
+        (node) =>
+          node !== status.node &&
+          placement.refusal(sid, node) === undefined &&
+          placement.isAsGood(sid, node, status.node),
+      );
+      return targets.length === 0 ? [] : [{ sids: group, from: status.node, targets }];
+    });
+  }
+}
+
+export interface Candidate {
+  readonly sids: readonly string[];
+  readonly from: string;
+  readonly targets: readonly string[];
+}
+
+/** How much the fullness of the nodes differs: standard deviation as a part of the average. */
+export function imbalanceOf(usage: Usage, nodes: readonly string[]): number {
+  const fills = nodes.map((node) => {
+    const { cpu, memory } = usage.fill(node);
+    return (cpu + memory) / 2;
+  });
+  const average = fills.reduce((sum, one) => sum + one, 0) / Math.max(fills.length, 1);
+  if (average <= 0) return 0;
+  return Math.sqrt(fills.reduce((sum, one) => sum + (one - average) ** 2, 0) / fills.length) / average;
+}
+
+/** Undefined: no single move is worth it. */
+export function bestMove(
+  candidates: readonly Candidate[],
+  usage: Usage,
+  nodes: readonly string[],
+  { margin, method }: Pick<Scheduling, 'margin' | 'method'>,
+): Move | undefined {
+  const before = imbalanceOf(usage, nodes);
+  const moves = candidates.flatMap(({ sids, from, targets }) =>
+    targets.map((to) => {
+      for (const sid of sids) usage.shift(sid, from, to);
+      const after = imbalanceOf(usage, nodes);
+      for (const sid of sids) usage.shift(sid, to, from);
+      const weight = sids.reduce((sum, sid) => sum + usage.weightOf(sid).memory, 0);
+      return { sid: sids[0] ?? '', from, to, before, after, weight };
+    }),
+  );
+  const worthwhile = moves.filter(({ after }) => before - after >= margin * before && after < before);
+  const best = method === 'topsis' ? closestToIdeal(worthwhile) : leastImbalance(worthwhile);
+  if (!best) return undefined;
+  const { weight: _weight, ...move } = best;
+  return move;
+}
+
+interface WeighedMove extends Move {
+  /** Bytes of memory to copy. */
+  readonly weight: number;
+}
+
+function leastImbalance(moves: readonly WeighedMove[]): WeighedMove | undefined {
+  return moves.reduce<WeighedMove | undefined>(
+    (best, move) => (!best || move.after < best.after - 1e-9 ? move : best),
+    undefined,
+  );
+}
+
+/**
+ * TOPSIS: the alternative nearest to the best value of each criterion and farthest from the worst. Criteria: imbalance
+ * afterwards, and memory to copy, which counts a third of it.
+ */
+function closestToIdeal(moves: readonly WeighedMove[]): WeighedMove | undefined {
+  const criteria = [
+    { weight: 0.75, values: moves.map((move) => move.after) },
+    { weight: 0.25, values: moves.map((move) => move.weight) },
+  ].map(({ weight, values }) => {
+    const length = Math.hypot(...values) || 1;
+    return values.map((value) => (weight * value) / length);
+  });
+  const distance = (index: number, pick: (...values: number[]) => number) =>
+    Math.hypot(...criteria.map((values) => (values[index] ?? 0) - pick(...values)));
+  const scored = moves.map((move, index) => {
+    const [toBest, toWorst] = [distance(index, Math.min), distance(index, Math.max)];
+    return { move, score: toBest + toWorst === 0 ? 1 : toWorst / (toBest + toWorst) };
+  });
+  return scored.reduce<(typeof scored)[number] | undefined>(
+    (best, one) => (!best || one.score > best.score + 1e-9 ? one : best),
+    undefined,
+  )?.move;
+}

@@ -1,0 +1,109 @@
+/**
+ * How full the nodes are, for the choice between them. Counts what is planned as well: a service that is given to a node
+ * weighs there from then on, so that the guests of a dead node spread over all others.
+ */
+import type { Scheduling } from '../configuration.ts';
+import type { Amount, Load } from './load.ts';
+
+export class Usage {
+  private readonly counts = new Map<string, number>();
+  private readonly amounts = new Map<string, { cpu: number; memory: number }>();
+
+  constructor(
+    private readonly mode: Scheduling['mode'],
+    private readonly load: Load,
+  ) {
+    if (mode === 'basic') return;
+    for (const [name, { used }] of load.nodes)
+      this.amounts.set(name, mode === 'dynamic' && used ? { ...used } : { cpu: 0, memory: 0 });
+  }
+
+  /**
+   * Guests that are where they are. `services`: all under HA, counted by the caller with `add`. What a node has been measured to
+   * use contains its guests already.
+   */
+  addOthers(services: { has(sid: string): boolean }): void {
+    for (const [sid, guest] of this.load.guests)
+      if (guest.running && !services.has(sid) && !this.isMeasured(guest.node)) this.add(sid, guest.node);
+  }
+
+  /** A service that runs, or is going to run, on a node. */
+  add(sid: string, node: string): void {
+    this.counts.set(node, (this.counts.get(node) ?? 0) + 1);
+    const guest = this.load.guests.get(sid);
+    if (guest?.running && guest.node === node && this.isMeasured(node)) return;
+    this.change(node, this.weightOf(sid), 1);
+  }
+
+  remove(sid: string, node: string): void {
+    this.counts.set(node, (this.counts.get(node) ?? 0) - 1);
+    const guest = this.load.guests.get(sid);
+    if (guest?.running && guest.node === node && this.isMeasured(node)) return;
+    this.change(node, this.weightOf(sid), -1);
+  }
+
+  /** The best of these nodes for a service; the first in the order of names among equals. */
+  best(sid: string, nodes: readonly string[]): string | undefined {
+    const cost = this.mode === 'basic' ? this.countOn : (node: string) => this.costOf(sid, node);
+    let best: { readonly node: string; readonly cost: number } | undefined;
+    for (const node of [...nodes].sort()) {
+      const own = cost(node);
+      if (!best || own < best.cost - 1e-9) best = { node, cost: own };
+    }
+    return best?.node;
+  }
+
+  /** Used part of a node's CPU and memory; 1 is full. */
+  fill(node: string): Amount {
+    const size = this.load.nodes.get(node)?.size;
+    const used = this.amounts.get(node);
+    if (!size || !used) return { cpu: 0, memory: 0 };
+    return { cpu: used.cpu / Math.max(size.cpu, 1), memory: used.memory / Math.max(size.memory, 1) };
+  }
+
+  get nodes(): readonly string[] {
+    return [...this.load.nodes.keys()];
+  }
+
+  /** As if a running service had moved. */
+  shift(sid: string, from: string, to: string): void {
+    this.change(from, this.weightOf(sid), -1);
+    this.change(to, this.weightOf(sid), 1);
+  }
+
+  weightOf(sid: string): Amount {
+    const guest = this.load.guests.get(sid);
+    if (!guest) return { cpu: 0, memory: 0 };
+    return this.mode === 'dynamic' && guest.used ? guest.used : guest.size;
+  }
+
+  private readonly countOn = (node: string): number => this.counts.get(node) ?? 0;
+
+  private isMeasured(node: string): boolean {
+    return this.mode === 'dynamic' && this.load.nodes.get(node)?.used !== undefined;
+  }
+
+  private change(node: string, { cpu, memory }: Amount, sign: 1 | -1): void {
+    const amount = this.amounts.get(node);
+    if (!amount) return;
+    amount.cpu += sign * cpu;
+    amount.memory += sign * memory;
+  }
+
+  /**
+   * As if the service ran there: the fullest node counts most, then the average, which tells nodes apart when one is too full
+   * anyway. Memory counts more than CPU, since it cannot be shared by waiting.
+   */
+  private costOf(sid: string, node: string): number {
+    const weight = this.weightOf(sid);
+    this.change(node, weight, 1);
+    const fills = this.nodes.map((name) => this.fill(name));
+    this.change(node, weight, -1);
+    const memory = fills.map((one) => one.memory);
+    const cpu = fills.map((one) => one.cpu);
+    return 8 * Math.max(...memory) + 4 * squareMean(memory) + 2 * Math.max(...cpu) + squareMean(cpu);
+  }
+}
+
+const squareMean = (values: readonly number[]): number =>
+  Math.sqrt(values.reduce((sum, value) => sum + value ** 2, 0) / Math.max(values.length, 1));

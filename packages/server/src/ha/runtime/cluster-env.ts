@@ -1,0 +1,307 @@
+/** The world of HA's manager and agent in production: the cluster's documents, heartbeats in etcd, this node's guard and guests. */
+import { uptime } from 'node:os';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { keys, put, unchanged } from '../../cluster/fencing/keys.ts';
+import { HeartbeatSight } from '../../cluster/fencing/peer-liveness.ts';
+import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import { EtcdClient } from '../../config-store/etcd/client.ts';
+import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
+import type { Write } from '../../config-store/store.ts';
+import { guestOwner, lockOf, unlocked } from '../../guests/core/guest-store.ts';
+import { epochOf } from '../../guests/core/ha-start.ts';
+import { handOver } from '../../guests/core/ownership.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { kindOf } from '../../guests/guest-kinds.ts';
+import { notify } from '../../notifications/outbox.ts';
+import { type Configuration, haPaths, readConfiguration, vmidOf } from '../configuration.ts';
+import type { Ending, Env, NodeSight, Outcome, Revised, Sid, Work } from '../env.ts';
+import { ManagerLock } from '../manager/manager-lock.ts';
+import type { Load } from '../placement/load.ts';
+import type { AgentStatus, ManagerStatus } from '../status.ts';
+import { failureEvent, type NodeFailure } from './failure-report.ts';
+import { GuestWork } from './guest-actions.ts';
+import { nodeObstacle } from './node-eligibility.ts';
+import { Protection } from './protection.ts';
+
+/** Milliseconds without a heartbeat after which a node counts as offline. An election of etcd's leader holds up those of all nodes. */
+const offlineAfter = 5000;
+const patience = 2000;
+const author = 'ha';
+
+export interface ClusterEnvParts {
+  readonly services: Services;
+  /** Whether another node answers this one; for those that write no heartbeats yet. */
+  readonly isOnline: (node: string) => boolean;
+  readonly hasQuorum: () => boolean;
+  readonly load: () => Load;
+  /** Something has happened that manager or agent wait for. */
+  readonly onNews: () => void;
+}
+
+export class ClusterEnv implements Env {
+  readonly node: string;
+  readonly protection: Protection;
+  private readonly services: Services;
+  private readonly sight: HeartbeatSight;
+  private readonly lock: ManagerLock;
+  private readonly work: GuestWork;
+  private client: { readonly etcd: EtcdClient; readonly connection: string } | undefined;
+  private known: { readonly key: string; readonly value: Configuration } | undefined;
+  private readonly parsed = new Map<string, { readonly revision: number; readonly value: unknown }>();
+  private end: Ending | undefined;
+  private stopWatches: readonly (() => void)[] = [];
+
+  constructor(private readonly parts: ClusterEnvParts) {
+    this.services = parts.services;
+    this.node = parts.services.settings.node;
+    this.sight = new HeartbeatSight(parts.onNews);
+    this.protection = new Protection(parts.services);
+    this.lock = new ManagerLock(this.node, () => this.etcd(), this.sight);
+    this.work = new GuestWork(parts.services, parts.onNews);
+  }
+
+  open(): void {
+    this.protection.open();
+    void this.sight.follow(() => this.etcd());
+    const { store } = this.services;
+    this.stopWatches = [
+      store.watch('ha/', () => this.parts.onNews()),
+      // What the agents report.
+      store.watch('nodes/', (changes) => {
+        if (changes.some(({ path }) => path.endsWith('/lrm_status'))) this.parts.onNews();
+      }),
+    ];
+  }
+
+  close(): void {
+    this.protection.close();
+    this.sight.close();
+    for (const stop of this.stopWatches) stop();
+    this.client?.etcd.close();
+  }
+
+  /** The node is about to shut down; the agent asks by `ending`. Undefined: it goes on, after all. */
+  prepareEnd(end: Ending | undefined): void {
+    this.end = end;
+    this.parts.onNews();
+  }
+
+  /** The last step: the watchdog must not run when the machine ends. */
+  async endProtection(): Promise<boolean> {
+    const isRunning = [...this.configuration().services.keys()].some((sid) => this.isRunning(sid));
+    return this.endGuard(isRunning);
+  }
+
+  now = (): number => uptime();
+  date = (): number => Math.floor(Date.now() / 1000);
+  hasQuorum = (): boolean => this.parts.hasQuorum();
+
+  managerStatus(): Revised<ManagerStatus> | undefined {
+    const revision = this.services.store.get(haPaths.managerStatus)?.revision;
+    const value = this.read<ManagerStatus>(haPaths.managerStatus);
+    return revision === undefined || value === undefined ? undefined : { value, revision };
+  }
+
+  agentStatus = (node: string): AgentStatus | undefined => this.read(agentPath(node));
+
+  configuration(): Configuration {
+    const { store } = this.services;
+    const documents = {
+      resources: store.get(haPaths.resources)?.text,
+      rules: store.get(haPaths.rules)?.text,
+      groups: store.get(haPaths.groups)?.text,
+      crs: datacenterOption(store, 'crs'),
+      ha: datacenterOption(store, 'ha'),
+    };
+    const nodeOf = (sid: string) => guestOwner(store, vmidOf(sid))?.node;
+    const sids = [...(documents.resources ?? '').matchAll(/^(?:vm|ct): *\d+/gm)].map(([head]) =>
+      head.replace(/ /g, ''),
+    );
+    const key = JSON.stringify([documents, sids.map(nodeOf)]);
+    if (this.known?.key !== key) this.known = { key, value: readConfiguration(documents, nodeOf) };
+    return this.known.value;
+  }
+
+  log(level: 'info' | 'warning' | 'error', text: string): void {
+    const { log } = this.services;
+    log[level === 'warning' ? 'warn' : level]({ part: 'ha' }, text);
+  }
+
+  nodes(): NodeSight[] {
+    const members = Object.keys(this.services.membership.members?.nodes ?? { [this.node]: undefined });
+    return members.map((name) => ({ name, online: this.isOnline(name) }));
+  }
+
+  private isOnline(name: string): boolean {
+    if (!this.isClustered) return name === this.node;
+    if (this.sight.fences.has(name)) return false;
+    const silence = this.sight.silence(name);
+    if (silence !== undefined) return silence < offlineAfter;
+    return name === this.node || this.parts.isOnline(name);
+  }
+
+  async holdManagerLock(): Promise<boolean> {
+    if (!this.isClustered) return true;
+    return this.lock.hold();
+  }
+
+  releaseManagerLock = (): Promise<void> => this.lock.release();
+
+  isFenced = (node: string): boolean => this.sight.fences.has(node);
+
+  commands = (): readonly string[] => lines(this.services.store.get(haPaths.commands)?.text);
+
+  async writeManagerStatus(
+    status: ManagerStatus,
+    revision: number,
+    handledCommands: number,
+  ): Promise<boolean> {
+    if (this.isClustered && !this.lock.isHeld) return false;
+    const { store } = this.services;
+    const queue = store.get(haPaths.commands);
+    const rest = lines(queue?.text).slice(handledCommands);
+    const taken: Write[] =
+      handledCommands === 0
+        ? []
+        : [{ path: haPaths.commands, text: rest.length === 0 ? null : `${rest.join('\n')}\n` }];
+    const conditions = [
+      { path: haPaths.managerStatus, revision },
+      ...(taken.length === 0 ? [] : [{ path: haPaths.commands, revision: queue?.revision ?? 0 }]),
+    ];
+    return this.commit(conditions, [
+      { path: haPaths.managerStatus, text: `${JSON.stringify(status)}\n` },
+      ...taken,
+    ]);
+  }
+
+  /**
+   * Two transactions. The first one proves by a write that the node is still fenced. Should it come back after that and start the guest, that
+   * begins a new epoch, and the second one, which compares the epoch from before, fails.
+   */
+  async takeOver({ sid, from, to, epoch }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
+    const { store } = this.services;
+    const vmid = vmidOf(sid);
+    const owner = guestOwner(store, vmid);
+    if (owner?.node !== from || epochOf(store, vmid) !== epoch) return false;
+    if (!this.sight.guarded(from).has(vmid)) {
+      this.log('warning', `the guard of node '${from}' did not know of '${sid}': it may still run there`);
+      return false;
+    }
+    if (!(await this.confirmFence(from)) || epochOf(store, vmid) !== epoch) return false;
+    try {
+      await handOver(store, { type: owner.type, vmid, from, to }, author, unlocked);
+      return true;
+    } catch (error) {
+      this.log('warning', `'${sid}' was not taken over: ${messageOf(error)}`);
+      return false;
+    }
+  }
+
+  private async confirmFence(node: string): Promise<boolean> {
+    const fence = this.sight.fences.get(node);
+    if (!fence) return false;
+    const { by, time, revision } = fence;
+    const request = {
+      compare: [unchanged(keys.fence(node), revision)],
+      success: [put(keys.fence(node), JSON.stringify({ by, time }))],
+      failure: [],
+    };
+    const answer = await this.etcd()
+      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + patience)
+      .catch(() => undefined);
+    return answer?.succeeded === true;
+  }
+
+  reportFailure(failure: NodeFailure): void {
+    // It has left in order.
+    if (this.sight.fences.get(failure.node)?.by === failure.node) return;
+    notify(this.services, failureEvent(failure, Date.now())).catch((error: unknown) =>
+      this.log('warning', `nobody was told of the failure of node '${failure.node}': ${messageOf(error)}`),
+    );
+  }
+
+  epoch = (sid: Sid): number => epochOf(this.services.store, vmidOf(sid));
+  load = (): Load => this.parts.load();
+
+  obstacle(sid: Sid, node: string): string | undefined {
+    const vmid = vmidOf(sid);
+    const owner = guestOwner(this.services.store, vmid)?.node;
+    return nodeObstacle(this.services, vmid, node, owner !== undefined && this.isOnline(owner));
+  }
+
+  writeAgentStatus = (status: AgentStatus): Promise<boolean> =>
+    this.commit([], [{ path: agentPath(this.node), text: `${JSON.stringify(status)}\n` }]);
+
+  async holdProtection(): Promise<boolean> {
+    return !this.isClustered || this.protection.hold();
+  }
+
+  isGuarded = (sid: Sid): boolean => !this.isClustered || this.sight.guarded(this.node).has(vmidOf(sid));
+
+  /** A node without HA guests keeps its guard, which measures how long the others are silent. */
+  async releaseProtection(guestsStay: boolean): Promise<void> {
+    if (this.isClustered && (this.end !== undefined || guestsStay)) await this.endGuard(guestsStay);
+  }
+
+  private async endGuard(guestsStay: boolean): Promise<boolean> {
+    try {
+      await this.protection.release(guestsStay);
+      return true;
+    } catch (error) {
+      this.log('warning', messageOf(error));
+      return false;
+    }
+  }
+
+  ending = (): Ending | undefined => this.end;
+
+  isRunning(sid: Sid): boolean {
+    const vmid = vmidOf(sid);
+    return kindOf(this.services, vmid).isRunning(this.services.paths, vmid);
+  }
+
+  isBackedUp = (sid: Sid): boolean => lockOf(this.services, vmidOf(sid)) === 'backup';
+  begin = (work: Work): void => this.work.begin(work);
+  outcome = (id: string): Outcome | undefined => this.work.outcome(id);
+
+  private get isClustered(): boolean {
+    return this.services.membership.members !== undefined;
+  }
+
+  /** The connection for what only HA asks; a new one when members or certificates have changed. */
+  private etcd(): EtcdClient | undefined {
+    const { endpoints, connection } = this.services.membership.link;
+    if (!this.isClustered || endpoints.length === 0) return undefined;
+    if (this.client?.connection !== connection) {
+      this.client?.etcd.close();
+      this.client = { etcd: new EtcdClient(endpoints, clusterTls(this.services.paths)), connection };
+    }
+    return this.client.etcd;
+  }
+
+  private async commit(
+    conditions: Parameters<Services['store']['commit']>[0],
+    writes: readonly Write[],
+  ): Promise<boolean> {
+    try {
+      await this.services.store.commit(conditions, writes, { author });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  private read<T>(path: string): T | undefined {
+    const doc = this.services.store.get(path);
+    if (!doc) return undefined;
+    const before = this.parsed.get(path);
+    if (before?.revision === doc.revision) return before.value as T;
+    const value = JSON.parse(doc.text) as T;
+    this.parsed.set(path, { revision: doc.revision, value });
+    return value;
+  }
+}
+
+const agentPath = (node: string): string => `nodes/${node}/lrm_status`;
+const lines = (text: string | undefined): string[] => (text ?? '').split('\n').filter(Boolean);

@@ -1,0 +1,29 @@
+/** What people are told when a node has failed and its services are started elsewhere. */
+import type { NotificationEvent } from '../../notifications/match.ts';
+import type { Sid } from '../env.ts';
+
+export interface NodeFailure {
+  readonly node: string;
+  /** The services that it had, and the nodes that have them now; undefined: they have not been taken over yet. */
+  readonly services: ReadonlyMap<Sid, string | undefined>;
+}
+
+export function failureEvent({ node, services }: NodeFailure, time: number): NotificationEvent {
+  const lines = [...services].map(([sid, target]) =>
+    target === undefined ? `${sid} has not been taken over yet` : `${sid} is now on node '${target}'`,
+  );
+  return {
+    severity: 'error',
+    time,
+    fields: { type: 'fencing', hostname: node },
+    subject: `FENCE: Node '${node}' failed`,
+    text: [
+      `Node '${node}' no longer responds and has been fenced: none of its HA guests is running there.`,
+      '',
+      ...lines,
+      '',
+      "'ha-manager status' shows the current state.",
+      '',
+    ].join('\n'),
+  };
+}

@@ -1,0 +1,120 @@
+/** What the agent lets this node do with its guests: the same tasks that users start, one after the other where it takes several. */
+
+import { messageOf } from '@ryokan/api/errors.ts';
+import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
+import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
+import { demandUnlocked, guestOwner } from '../../guests/core/guest-store.ts';
+import { epochOf } from '../../guests/core/ha-start.ts';
+import { handOver } from '../../guests/core/ownership.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { kindOf } from '../../guests/guest-kinds.ts';
+import { replicationJobs } from '../../replication/jobs.ts';
+import { vmidOf } from '../configuration.ts';
+import type { Outcome, Work } from '../env.ts';
+
+/** As whom HA acts. */
+const author = 'root@pam';
+const methods = {
+  qemu: { start: qemuStart, stop: qemuStop, shutdown: qemuShutdown },
+  lxc: { start: lxcStart, stop: lxcStop, shutdown: lxcShutdown },
+} as const;
+/** Ends that are remembered. */
+const mostOutcomes = 1000;
+
+export class GuestWork {
+  private readonly outcomes = new Map<string, Outcome>();
+
+  constructor(
+    private readonly services: Services,
+    private readonly onEnd: () => void,
+  ) {}
+
+  outcome(id: string): Outcome | undefined {
+    return this.outcomes.get(id);
+  }
+
+  begin(work: Work): void {
+    this.outcomes.set(work.id, 'running');
+    for (const [id, outcome] of this.outcomes)
+      if (this.outcomes.size > mostOutcomes && outcome !== 'running') this.outcomes.delete(id);
+    const end = (outcome: Outcome) => {
+      this.outcomes.set(work.id, outcome);
+      this.onEnd();
+    };
+    this.carryOut(work).then(end, (error: unknown) => {
+      const reason = messageOf(error);
+      this.services.log.warn({ sid: work.sid, work: work.kind, reason }, 'HA could not carry this out');
+      end(this.isOurs(work) ? 'failed' : 'stale');
+    });
+  }
+
+  private isOurs({ sid }: Work): boolean {
+    return guestOwner(this.services.store, vmidOf(sid))?.node === this.services.settings.node;
+  }
+
+  private async carryOut(work: Work): Promise<Outcome> {
+    const { store } = this.services;
+    const vmid = vmidOf(work.sid);
+    // The start itself compares again, in its transaction (guests/core/ha-start.ts).
+    if (!this.isOurs(work) || epochOf(store, vmid) !== work.epoch) return 'stale';
+    if (work.kind === 'start') return this.start(vmid);
+    if (work.kind === 'stop') return this.stop(vmid, work.timeout);
+    return this.move(vmid, work.target, work.online);
+  }
+
+  private async start(vmid: number): Promise<Outcome> {
+    const { tasks, settings } = this.services;
+    const { start } = this.methodsOf(vmid);
+    return this.ended(await tasks.start(start, { node: settings.node, vmid }, author));
+  }
+
+  private async stop(vmid: number, timeout: number | undefined): Promise<Outcome> {
+    const { tasks, settings } = this.services;
+    const { stop, shutdown } = this.methodsOf(vmid);
+    const target = { node: settings.node, vmid };
+    const patience = timeout === undefined ? {} : { timeout };
+    return this.ended(
+      timeout === 0
+        ? await tasks.start(stop, { ...target, 'overrule-shutdown': true }, author)
+        : await tasks.start(shutdown, { ...target, ...patience, forceStop: true }, author),
+    );
+  }
+
+  private async move(vmid: number, to: string, isOnline: boolean): Promise<Outcome> {
+    const { store, tasks, settings, paths } = this.services;
+    const runs = () => kindOf(this.services, vmid).isRunning(paths, vmid);
+    const job = replicationJobs(store).find((one) => one.vmid === vmid && one.target === to);
+    // What is copied before the stop does not delay the start.
+    if (job && runs() && !isOnline)
+      await this.ended(await tasks.start(nodeReplicationRun, { node: settings.node, id: job.id }, author));
+    if (runs() && !isOnline && (await this.stop(vmid, undefined)) === 'failed') return 'failed';
+    const from = settings.node;
+    if (!this.isContainer(vmid))
+      return this.ended(
+        await tasks.start(qemuMigrate, { node: from, vmid, target: to, online: runs() }, author),
+      );
+    if (job) return this.ended(await tasks.start(lxcMigrate, { node: from, vmid, target: to }, author));
+    // All of its volumes are on shared storages, or the other node would have been refused.
+    await handOver(store, { type: 'lxc', vmid, from, to }, author, (file) => {
+      demandUnlocked(file.properties, 'lxc');
+      return file;
+    });
+    return 'done';
+  }
+
+  private isContainer(vmid: number): boolean {
+    return guestOwner(this.services.store, vmid)?.type === 'lxc';
+  }
+
+  private methodsOf(vmid: number) {
+    return methods[guestOwner(this.services.store, vmid)?.type ?? 'qemu'];
+  }
+
+  private async ended(upid: string): Promise<Outcome> {
+    const { status = '' } = await this.services.tasks.wait(upid);
+    return status === 'OK' || status.startsWith('WARNINGS') ? 'done' : 'failed';
+  }
+}

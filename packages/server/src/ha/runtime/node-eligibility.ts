@@ -1,0 +1,50 @@
+/** Why a node cannot run a guest of another one, as far as the documents tell. */
+import { messageOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
+import { kindOf } from '../../guests/guest-kinds.ts';
+import { hasDevice, nodeDevices } from '../../migration/qemu/node-devices.ts';
+import { replicaObstacle, replicationJobs } from '../../replication/jobs.ts';
+import { isForNode, isOn, isShared } from '../../storage/storage-config.ts';
+
+/**
+ * Undefined: nothing is known against it. `isPlanned`: the guest's own node is there and brings a copy up to date before it gives the guest away,
+ * so that the copy's age means nothing.
+ */
+export function nodeObstacle(
+  services: GuestServices,
+  vmid: number,
+  node: string,
+  isPlanned = false,
+): string | undefined {
+  const { store, storage } = services;
+  const owner = guestOwner(store, vmid);
+  if (!owner || owner.node === node) return undefined;
+  try {
+    const guest = readGuest(store, owner.type, owner.node, vmid);
+    const bound = nodeDevices(guest.file.properties).find((device) => !hasDevice(store, device, node));
+    if (bound?.mapping)
+      return `mapping '${bound.mapping.id}' of its device ${bound.key} has no entry for node '${node}'`;
+    if (bound) return `it uses the device ${bound.key} of node '${owner.node}'`;
+    const disks = kindOf(services, vmid).disksOf(guest.file.properties);
+    const local = disks.filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
+    const isReplicated = replicationJobs(store).some((job) => job.vmid === vmid && job.target === node);
+    if (isReplicated && local.length > 0) {
+      const volids = local.map(({ volid }) => volid);
+      const problem = replicaObstacle(store, { vmid, node, volids, atAnyAge: isPlanned });
+      if (problem) return String(problem);
+    }
+    for (const { key, volid } of disks) {
+      const name = parseVolumeId(volid).storage;
+      const config = storage.config(name);
+      if (!isShared(config) && !isReplicated)
+        return `its disk ${key} is on the storage '${name}', which is not shared`;
+      if (!isForNode(config, node) || isOn(config.properties.disable))
+        return `node '${node}' does not have the storage '${name}' of its disk ${key}`;
+    }
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  }
+}

@@ -1,0 +1,46 @@
+/**
+ * Guests whose writes outlive their processes: the host's kernel still holds them, and would write them over the new owner's data once
+ * the network is back. For those the guard lets the watchdog reset the node.
+ */
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
+import { kindOf } from '../../guests/guest-kinds.ts';
+import { isShared } from '../../storage/storage-config.ts';
+
+/** Past the page cache of the host. */
+const direct = /(?:^|,)cache=(?:none|directsync)(?:,|$)/;
+
+/** Why killing the guest is not enough; undefined when it is. */
+export function resetReason(
+  services: Pick<GuestServices, 'store' | 'storage'>,
+  vmid: number,
+): Text | undefined {
+  const { store, storage } = services;
+  const owner = guestOwner(store, vmid);
+  if (!owner) return undefined;
+  try {
+    const kind = kindOf(services, vmid);
+    const { properties } = readGuest(store, owner.type, owner.node, vmid).file;
+    const shared = kind
+      .disksOf(properties)
+      .filter(({ volid }) => isShared(storage.config(parseVolumeId(volid).storage)));
+    if (shared.length === 0) return undefined;
+    if (owner.type === 'lxc')
+      return msg(
+        'ha.containerReset',
+      )`CT ${vmid} has volumes on a shared storage. When its node loses contact with the cluster, the node is reset with all of its guests`;
+    const cached = shared.find(({ key }) => {
+      const text = properties[key] ?? '';
+      return /(?:^|,)cache=/.test(text) && !direct.test(text);
+    });
+    if (!cached) return undefined;
+    return msg(
+      'ha.cachedReset',
+    )`Disk ${cached.key} of VM ${vmid} is cached by its node. When the node loses contact with the cluster, it is reset with all of its guests. The cache mode none avoids that`;
+  } catch {
+    // A storage or a document that cannot be read: nothing is known for it.
+    return msg('ha.unknownReset')`The disks of guest ${vmid} cannot be determined`;
+  }
+}

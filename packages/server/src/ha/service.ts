@@ -1,0 +1,92 @@
+/** High availability of this node: its view of the cluster, and the rounds of manager and agent. */
+
+import type { Services } from '../guests/core/services.ts';
+import type { ResourceTable } from '../status/resources.ts';
+import { vmidOf } from './configuration.ts';
+import type { Ending } from './env.ts';
+import type { Load } from './placement/load.ts';
+import { ClusterEnv } from './runtime/cluster-env.ts';
+import { HaRounds } from './runtime/loop.ts';
+import { concludeTest, forgetTest } from './runtime/watchdog-test.ts';
+import { shownState } from './shown-state.ts';
+
+export interface HighAvailability {
+  readonly env: ClusterEnv;
+  readonly rounds: HaRounds;
+  open(): Promise<void>;
+  /**
+   * The machine is about to end: resolves to true as soon as HA no longer needs this node, to false after `patience` (ms). Undefined:
+   * it goes on, after all.
+   */
+  leave(ending: Exclude<Ending, 'daemon'> | undefined, patience: number): Promise<boolean>;
+  close(): Promise<void>;
+}
+
+export interface HaSources {
+  readonly resources: ResourceTable;
+  /** Whether another node answers. */
+  readonly isOnline: (node: string) => boolean;
+  readonly hasQuorum: () => boolean;
+}
+
+export function createHighAvailability(services: Services, sources: HaSources): HighAvailability {
+  const env = new ClusterEnv({
+    services,
+    isOnline: sources.isOnline,
+    hasQuorum: sources.hasQuorum,
+    load: () => loadOf(sources.resources),
+    onNews: () => rounds.wake(),
+  });
+  const rounds = new HaRounds(env);
+  let stopStates = () => {};
+  const showStates = () => {
+    const manager = env.managerStatus()?.value;
+    const all = [...env.configuration().services.values()];
+    sources.resources.setHaStates(new Map(all.map((one) => [vmidOf(one.sid), shownState(one, manager)])));
+  };
+  return {
+    env,
+    rounds,
+    async open() {
+      await concludeTest(services);
+      env.open();
+      rounds.open();
+      showStates();
+      stopStates = services.store.watch('ha/', showStates);
+    },
+    async leave(ending, patience) {
+      env.prepareEnd(ending);
+      if (ending === undefined || !env.managerStatus()) return true;
+      return (await rounds.untilDone(patience)) && (await env.endProtection());
+    },
+    async close() {
+      stopStates();
+      await rounds.close();
+      env.close();
+      await forgetTest(services.paths);
+    },
+  };
+}
+
+/** Sizes and use of all nodes and guests, as the lists show them. */
+function loadOf(resources: ResourceTable): Load {
+  const amount = (cpu = 0, memory = 0) => ({ cpu, memory });
+  const rows = resources.list();
+  const used = ({ cpu, maxcpu = 0, mem }: (typeof rows)[number]) =>
+    cpu === undefined || mem === undefined ? {} : { used: amount(cpu * maxcpu, mem) };
+  const nodes = rows.flatMap((row) =>
+    row.type === 'node' && row.node !== undefined
+      ? [[row.node, { size: amount(row.maxcpu, row.maxmem), ...used(row) }] as const]
+      : [],
+  );
+  const guests = rows.flatMap((row) => {
+    if ((row.type !== 'qemu' && row.type !== 'lxc') || row.node === undefined) return [];
+    const sid = `${row.type === 'qemu' ? 'vm' : 'ct'}:${row.vmid}`;
+    const guest = {
+      ...{ node: row.node, running: row.status === 'running' },
+      ...{ size: amount(row.maxcpu, row.maxmem), ...used(row) },
+    };
+    return [[sid, guest] as const];
+  });
+  return { nodes: new Map(nodes), guests: new Map(guests) };
+}

@@ -1,0 +1,38 @@
+/**
+ * SHA-256 of pieces of data of some megabytes on the threads of libuv, by the system's libcrypto. Node.js hashes on its own thread, which
+ * the threads then wait for, or copies the data first (Web Crypto), which costs more than the hash.
+ */
+import { type NativeFunction, nativeLibrary, onThread } from './ffi.ts';
+
+const digestSize = 32;
+
+const library = nativeLibrary('libcrypto.so.3', (crypto) => {
+  const algorithm = crypto.func('void *EVP_sha256()')();
+  const begin = crypto.func('int EVP_DigestInit_ex(void *context, void *algorithm, void *engine)');
+  const end = crypto.func('int EVP_DigestFinal_ex(void *context, void *digest, void *length)');
+  return {
+    newContext: crypto.func('void *EVP_MD_CTX_new()') as () => unknown,
+    begin: (context: unknown) => succeed(begin(context, algorithm, null)),
+    update: crypto.func('int EVP_DigestUpdate(void *context, void *data, size_t length)') as NativeFunction,
+    end: (context: unknown, digest: Buffer) => succeed(end(context, digest, null)),
+  };
+});
+
+function succeed(result: unknown): void {
+  if (result !== 1) throw new Error('libcrypto could not calculate a checksum');
+}
+
+const free: unknown[] = [];
+
+/** Hashes the data and, if given, a short text after it. */
+export async function sha256OnThread(data: Buffer, behind?: Buffer): Promise<Buffer> {
+  const { newContext, begin, update, end } = await library();
+  const context = free.pop() ?? newContext();
+  begin(context);
+  succeed(await onThread(update, context, data, data.length));
+  if (behind) succeed(update(context, behind, behind.length));
+  const digest = Buffer.alloc(digestSize);
+  end(context, digest);
+  free.push(context);
+  return digest;
+}

@@ -1,0 +1,60 @@
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { createServer, request, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Reach } from './egress-policy.ts';
+import { withEgressProxy } from './egress-proxy.ts';
+
+let server: Server;
+let host: string;
+beforeAll(async () => {
+  server = createServer((_request, response) => response.end('inside'));
+  await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
+  host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+});
+afterAll(() => void server.close());
+
+/** What a client of the proxy gets: by the whole address, or through a connection of its own. */
+const ask = (proxy: string, method: 'GET' | 'CONNECT', path: string): Promise<string> =>
+  new Promise((resolve, reject) => {
+    const asked = request(proxy, { method, path, agent: false });
+    asked.on('response', async (answer) => {
+      let text = '';
+      for await (const part of answer) text += String(part);
+      resolve(`${answer.statusCode} ${text}`);
+    });
+    asked.on('connect', (answer, socket) => {
+      socket.destroy();
+      resolve(String(answer.statusCode));
+    });
+    asked.on('error', reject);
+    asked.end();
+  });
+
+test('programs reach what their user may, by both ways of a proxy', async () => {
+  const through = (reach: Reach, method: 'GET' | 'CONNECT', path: string) =>
+    withEgressProxy(reach, 'loopback', (proxy) => ask(proxy, method, path));
+  expect(await through('any', 'GET', `http://${host}/`)).toBe('200 inside');
+  expect(await through('any', 'CONNECT', host)).toBe('200');
+  const local = host.replace('127.0.0.1', 'localhost');
+  for (const target of [host, local, host.replace('127.0.0.1', '2130706433')]) {
+    expect(await through('network', 'GET', `http://${target}/`)).toMatch(
+      /^403 .*no permission to make this node connect/,
+    );
+    expect(await through('network', 'CONNECT', target)).toBe('403');
+  }
+});
+
+test('a refusal is what the caller hears of a program that failed; no socket is left', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-egress-'));
+  const work = withEgressProxy('network', 'loopback', async (proxy) => {
+    await ask(proxy, 'CONNECT', host);
+    throw new Error('the program failed');
+  });
+  await expect(work).rejects.toMatchObject({ code: 'forbidden' });
+  await withEgressProxy('network', { folder }, async () => expect(await readdir(folder)).toHaveLength(1));
+  expect(await readdir(folder)).toEqual([]);
+  await rm(folder, { recursive: true });
+});

@@ -1,0 +1,119 @@
+/**
+ * The way out to the network for programs that fetch on behalf of a user: an HTTP proxy that connects only to addresses
+ * within that user's reach. Each name is resolved once, by the connection itself (egress-policy.ts), for redirects too,
+ * since the program comes back for them.
+ */
+import { randomBytes } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import {
+  createServer,
+  type IncomingMessage,
+  request as requestHttp,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
+import { type AddressInfo, connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { type Reach, reachOptions } from './egress-policy.ts';
+
+/** Where the proxy's socket appears in a sandbox, see egress-relay.ts. */
+export const proxySocket = '/egress.sock';
+
+/**
+ * Gives `work` the path of the proxy's socket in `folder`, or its address on the loopback interface. When `work` fails
+ * after the proxy has refused an address, it rejects with that refusal, which programs tell badly.
+ */
+export async function withEgressProxy<T>(
+  reach: Reach,
+  where: { readonly folder: string } | 'loopback',
+  work: (proxy: string) => Promise<T>,
+): Promise<T> {
+  let refusal: RyokanError | undefined;
+  const server = egressProxy(reach, (error) => {
+    refusal ??= error;
+  });
+  const path =
+    where === 'loopback' ? undefined : join(where.folder, `egress-${randomBytes(6).toString('hex')}.sock`);
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject);
+    if (path === undefined) server.listen(0, '127.0.0.1', resolve);
+    else server.listen(path, resolve);
+  });
+  try {
+    return await work(path ?? `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  } catch (error) {
+    throw refusal ?? error;
+  } finally {
+    server.closeAllConnections();
+    server.close();
+    if (path !== undefined) await rm(path, { force: true });
+  }
+}
+
+function egressProxy(reach: Reach, onRefusal: (error: RyokanError) => void): Server {
+  const explain = (error: unknown): { readonly status: number; readonly text: string } => {
+    const refused = error instanceof RyokanError && error.code === 'forbidden';
+    if (refused) onRefusal(error);
+    return { status: refused ? 403 : 502, text: messageOf(error) };
+  };
+  const server = createServer((request, response) => forward(request, response, reach, explain));
+  // HTTPS: the program speaks to the server itself, through a connection that is only passed on.
+  server.on('connect', (request: IncomingMessage, client: Socket, head: Buffer) => {
+    const fail = (error: unknown) => {
+      const { status, text } = explain(error);
+      client.end(`HTTP/1.1 ${status} ${text.replace(/[^ -~]/g, '?')}\r\nconnection: close\r\n\r\n`);
+    };
+    client.on('error', () => {});
+    try {
+      const { hostname, port } = new URL(`http://${request.url}`);
+      const host = hostname.replace(/^\[(.*)\]$/, '$1');
+      const target = connect({ host, port: Number(port || 80), ...reachOptions(host, reach) });
+      let connected = false;
+      target.on('connect', () => {
+        connected = true;
+        client.write('HTTP/1.1 200 Connection established\r\n\r\n');
+        target.write(head);
+        target.pipe(client).pipe(target);
+      });
+      target.on('error', (error) => (connected ? client.destroy() : fail(error)));
+      client.on('close', () => target.destroy());
+    } catch (error) {
+      fail(error);
+    }
+  });
+  return server;
+}
+
+/** Plain HTTP: the program sends the whole address. */
+function forward(
+  request: IncomingMessage,
+  response: ServerResponse,
+  reach: Reach,
+  explain: (error: unknown) => { readonly status: number; readonly text: string },
+): void {
+  const fail = (error: unknown) => {
+    const { status, text } = explain(error);
+    if (response.headersSent) response.destroy();
+    else response.writeHead(status, { 'content-type': 'text/plain' }).end(text);
+  };
+  try {
+    const url = new URL(request.url ?? '');
+    if (url.protocol !== 'http:') throw new Error(`'${url.protocol}' does not go through this proxy`);
+    const headers = Object.entries(request.headers).filter(([name]) => !/^proxy-/.test(name));
+    const outgoing = requestHttp(url, {
+      ...{ method: request.method, headers: Object.fromEntries(headers), agent: false },
+      ...reachOptions(url.hostname, reach),
+    });
+    outgoing.on('error', fail);
+    outgoing.on('response', (answer) => {
+      response.writeHead(answer.statusCode ?? 502, answer.headers);
+      answer.pipe(response);
+      answer.on('error', () => response.destroy());
+    });
+    response.on('close', () => outgoing.destroy());
+    request.pipe(outgoing);
+  } catch (error) {
+    fail(error);
+  }
+}

@@ -1,0 +1,33 @@
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type DataPaths, dataPaths } from '../paths.ts';
+import { chooseControlGroup, controlGroupName, ownName } from './cgroup-name.ts';
+import { claimPidFile, removePidFile } from './pidfile.ts';
+
+let paths: DataPaths;
+beforeEach(() => {
+  paths = dataPaths(mkdtempSync(join(tmpdir(), 'control-group-')));
+  mkdirSync(paths.qemuRun, { recursive: true });
+});
+afterEach(() => rmSync(paths.root, { recursive: true, force: true }));
+
+test('nodes with one name and two data folders have two groups; that of an installed node stays as it was', () => {
+  expect(ownName('/var/lib/ryokan/', 'pve1')).toBe('ryokan-pve1');
+  expect(ownName('/tmp/a', 'pve1')).toMatch(/^ryokan-pve1-[0-9a-f]{8}$/);
+  expect(ownName('/tmp/a', 'pve1')).not.toBe(ownName('/tmp/b', 'pve1'));
+});
+
+test('guests that an earlier release has started keep their group; the first start without any takes the new name', async () => {
+  const guest = join(paths.qemuRun, '100.pid');
+  claimPidFile(guest);
+  await chooseControlGroup(paths, 'pve1');
+  expect(controlGroupName(paths, 'pve1')).toBe('ryokan-pve1');
+  removePidFile(guest);
+  await chooseControlGroup(paths, 'pve1');
+  expect(controlGroupName(paths, 'pve1')).toBe(ownName(paths.root, 'pve1'));
+  claimPidFile(guest);
+  await chooseControlGroup(paths, 'pve1');
+  expect(controlGroupName(paths, 'pve1')).toBe(ownName(paths.root, 'pve1'));
+});

@@ -1,0 +1,24 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import { run } from './exec.ts';
+import { withDiskPriority } from './ionice.ts';
+
+const priorityOf = async (id: string | number) =>
+  (await run('ionice', ['-p', String(id)])).stdout.trim().replace(/:.*/, '');
+const ofChild = async () => (await run('ionice', [])).stdout.trim().replace(/:.*/, '');
+
+test('threads that read files yield the disk, and programs only when they are meant', async () => {
+  await readFile('/proc/self/stat');
+  // Another test may have a thread that ends meanwhile; those of the pool stay.
+  const others = async () => {
+    const ids = (await readdir('/proc/self/task')).filter((id) => id !== String(process.pid));
+    return Promise.all(ids.map((id) => priorityOf(id).catch(() => 'idle')));
+  };
+  await withDiskPriority(8, { children: false }, async () => {
+    expect(new Set(await others())).toEqual(new Set(['idle']));
+    expect(await ofChild()).not.toBe('idle');
+  });
+  await withDiskPriority(8, { children: true }, async () => expect(await ofChild()).toBe('idle'));
+  expect(await ofChild()).not.toBe('idle');
+  expect(await others()).not.toContain('idle');
+});

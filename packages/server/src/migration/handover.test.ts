@@ -1,0 +1,65 @@
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { expect, test } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { newConfigFile } from '../guests/core/config/config-file.ts';
+import { claimPath, guestOwner, guestPath, placeGuest, readGuest } from '../guests/core/guest-store.ts';
+import { takeOver } from './handover.ts';
+
+const lost = () => new RyokanError('unavailable', msg('cluster.lostQuorum')`no answer`);
+
+async function migrating(): Promise<MemoryStore> {
+  const store = new MemoryStore();
+  await placeGuest(store, 'qemu', 'pve1', 100, 'lock: migrate\nmemory: 64\n', 'test');
+  return store;
+}
+
+/** The answers to the first commits get lost; `isDone`: after the change was made. */
+function forgetful(store: MemoryStore, times: number, isDone: boolean): ConfigStore {
+  let left = times;
+  return Object.assign(Object.create(store) as ConfigStore, {
+    commit: async (...change: Parameters<ConfigStore['commit']>) => {
+      if (left-- <= 0) return store.commit(...change);
+      if (isDone) await store.commit(...change);
+      throw lost();
+    },
+    get: (path: string) => store.get(path),
+  });
+}
+
+const arrive = (store: ConfigStore, source: ConfigStore, signal?: AbortSignal) =>
+  takeOver(
+    { store, settings: { node: 'pve2', port: 8006, controlGroup: 'ryokan' } },
+    'qemu',
+    readGuest(source, 'qemu', 'pve1', 100),
+    newConfigFile({ lock: 'migrate', memory: '64' }),
+    'test',
+    signal,
+  );
+
+test.each([true, false])(
+  'a guest is taken over although an answer was lost (carried out: %s)',
+  async (isDone) => {
+    const store = await migrating();
+    await arrive(forgetful(store, 2, isDone), store, new AbortController().signal);
+    expect(guestOwner(store, 100)).toEqual({ type: 'qemu', node: 'pve2' });
+    expect(store.get(guestPath('qemu', 'pve1', 100))).toBeUndefined();
+    expect(store.get(guestPath('qemu', 'pve2', 100))?.text).toBe('memory: 64\n');
+  },
+);
+
+test('the source takes its guest back while the answer is awaited', async () => {
+  const store = await migrating();
+  const arriving = arrive(forgetful(store, 1, false), store, new AbortController().signal);
+  const path = guestPath('qemu', 'pve1', 100);
+  await store.commit([], [{ path, text: 'memory: 64\n' }]);
+  await expect(arriving).rejects.toThrow('cancelled the migration');
+  expect(store.get(claimPath(100))?.text).toBe('qemu pve1\n');
+});
+
+test('without an answer it ends when the task is stopped', async () => {
+  const store = await migrating();
+  const stopped = AbortSignal.abort();
+  await expect(arrive(forgetful(store, 9, false), store, stopped)).rejects.toThrow('no answer');
+});

@@ -1,0 +1,174 @@
+/** What a migration of a container takes along, and what keeps it from moving. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { parseVolumeId, parseVolumeName, withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest } from '../../guests/core/guest-store.ts';
+import { lxcKind } from '../../guests/lxc/kind.ts';
+import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
+import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
+import type { VolumeFormat } from '../../storage/driver.ts';
+import { isShared } from '../../storage/storage-config.ts';
+import { demandStorages, isOnNode } from '../../transfer/local-volumes.ts';
+
+export interface ContainerMigrationRequest {
+  readonly vmid: number;
+  readonly target: string;
+  /** A running container may be shut down, and is started on the new node. */
+  readonly restart: boolean;
+  readonly online: boolean;
+  /** Where volumes of a storage go; `*`: all others. Without an entry: to the storage of the same name. */
+  readonly storages: ReadonlyMap<string, string>;
+  /** Volumes of which the new node has a copy by replication, with their snapshots; without the bases of linked clones. */
+  readonly replicas?: readonly string[];
+}
+
+/** A volume that comes along. */
+export interface MovingTree {
+  readonly key: string;
+  readonly volid: string;
+  readonly format: VolumeFormat;
+  /** Bytes; 0 for a folder without a limit. */
+  readonly size: number;
+  /** Bytes that an image needs which is to hold it. */
+  readonly room: number;
+  /** Storage of the new node. */
+  readonly storage: string;
+}
+
+export interface ContainerMigrationPlan {
+  readonly running: boolean;
+  readonly volumes: readonly MovingTree[];
+  /** Volumes that the new node has already, under the same names but for the bases of linked clones. */
+  readonly replicas: readonly string[];
+}
+
+interface UsedVolume {
+  readonly key: string;
+  readonly volid: string;
+}
+
+/** Throws what forbids the migration. */
+export async function planContainerMigration(
+  services: GuestServices,
+  request: ContainerMigrationRequest,
+): Promise<ContainerMigrationPlan> {
+  const { vmid, target } = request;
+  const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
+  const running = isRunning(services.paths, vmid);
+  if (running && !request.restart) demandRestart(request.online);
+  const bound = boundMounts(file)[0];
+  if (bound)
+    throw refuse(
+      msg(
+        'migration.boundMount',
+      )`cannot migrate local ${bound.kind} mount point '${bound.key}'. Remove it, or set shared=1 if all nodes have the same content there`,
+    );
+  demandStorages(services, vmid, target, (node) => missingStoragesOf(services, file, node));
+  const local = localTrees(services, file);
+  const placed = await Promise.all(
+    local.map((one) => placeOf(services, request, one, lxcKind.inSnapshot(file, one.volid))),
+  );
+  const isReplica = ({ volid, storage }: MovingTree) =>
+    storage === parseVolumeId(volid).storage && (request.replicas ?? []).includes(withoutBase(volid));
+  for (const volume of placed) demandMovable(file, volume, isReplica(volume));
+  return {
+    running,
+    volumes: placed.filter((one) => !isReplica(one)),
+    replicas: placed.filter(isReplica).map(({ volid }) => volid),
+  };
+}
+
+function demandRestart(isOnline: boolean): never {
+  throw refuse(
+    isOnline
+      ? msg(
+          'migration.containerOnline',
+        )`lxc live migration is currently not implemented. Use restart mode (--restart)`
+      : msg(
+          'migration.containerRunning',
+        )`can't migrate running container without --online or --restart. Use --restart, or shut it down first`,
+  );
+}
+
+/** Directories and devices of the node that are not the same on all nodes. */
+export function boundMounts(file: GuestConfigFile): { key: string; kind: 'bind' | 'device' }[] {
+  return lxcVolumeKeys.flatMap((key) => {
+    const text = file.properties[key];
+    if (text === undefined) return [];
+    const value = parseVolume(key, text);
+    const kind = volumeKind(value);
+    return kind === 'volume' || value.shared ? [] : [{ key, kind }];
+  });
+}
+
+/** Storages of all nodes that the container needs and `target` does not have. */
+export function missingStoragesOf(
+  services: Pick<GuestServices, 'storage'>,
+  file: GuestConfigFile,
+  target: string,
+): string[] {
+  const shared = usedVolumes(file).filter(({ volid }) => isOnShared(services, volid));
+  const names = new Set(shared.map(({ volid }) => parseVolumeId(volid).storage));
+  return [...names].filter((name) => !isOnNode(services, name, target));
+}
+
+/** Volumes that only this node has. */
+export const localTrees = (services: Pick<GuestServices, 'storage'>, file: GuestConfigFile): UsedVolume[] =>
+  usedVolumes(file).filter(({ volid }) => !isOnShared(services, volid));
+
+const isOnShared = ({ storage }: Pick<GuestServices, 'storage'>, volid: string): boolean =>
+  isShared(storage.config(parseVolumeId(volid).storage));
+
+export function usedVolumes(file: GuestConfigFile): UsedVolume[] {
+  const found = new Map<string, UsedVolume>();
+  for (const properties of [file.properties, file.pending.properties]) {
+    for (const key of [...lxcVolumeKeys, ...lxcUnusedKeys]) {
+      const text = properties[key];
+      const volid = text === undefined ? undefined : lxcKind.volumeOf(key, text);
+      if (volid !== undefined && !found.has(volid)) found.set(volid, { key, volid });
+    }
+  }
+  return [...found.values()];
+}
+
+/** `isReplica`: the new node has its snapshots, too. */
+function demandMovable(file: GuestConfigFile, { volid }: UsedVolume, isReplica: boolean): void {
+  if (!isReplica && lxcKind.inSnapshot(file, volid))
+    throw refuse(
+      msg(
+        'migration.localSnapshots',
+      )`Disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0, or the replication job to the target node`,
+    );
+  const name = parseVolumeName(parseVolumeId(volid).name);
+  if (name.kind === 'image' && name.isBase)
+    throw refuse(
+      msg(
+        'migration.localBase',
+      )`'${volid}' belongs to a template and is on a local storage. Clone the template and migrate the clone`,
+    );
+}
+
+async function placeOf(
+  services: GuestServices,
+  { target, storages }: ContainerMigrationRequest,
+  { key, volid }: UsedVolume,
+  /** Snapshots name it, too. */
+  inSnapshot: boolean,
+): Promise<MovingTree> {
+  const from = parseVolumeId(volid).storage;
+  const storage = inSnapshot ? from : (storages.get(from) ?? storages.get('*') ?? from);
+  services.storage.demandContent(storage, lxcKind.content);
+  if (!isOnNode(services, storage, target))
+    throw refuse(
+      msg(
+        'migration.noStorage',
+      )`Storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
+    );
+  const { format, size } = await services.storage.info(volid);
+  return { key, volid, format, size, room: size || (await lxcKind.roomFor(services, volid)), storage };
+}
+
+const refuse = (problem: Text): RyokanError => new RyokanError('state', problem);

@@ -1,0 +1,181 @@
+/** The new node's part in a container's migration: its volumes, the moment at which it is this node's, and its start. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import { formatSize } from '../../guests/core/config/disk-size.ts';
+import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
+import { makeTarget } from '../../guests/core/copy/volume-copy.ts';
+import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
+import { guestLock } from '../../guests/core/guest-lock.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { changeFile, type StoredGuest, unlocked } from '../../guests/core/guest-store.ts';
+import { removeIfThere } from '../../guests/core/owned-volumes.ts';
+import { handOver } from '../../guests/core/ownership.ts';
+import { lxcKind } from '../../guests/lxc/kind.ts';
+import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
+import { makeTree } from '../../guests/lxc/volumes/volumes.ts';
+import { removeUnnamed } from '../../replication/target/promote.ts';
+import { forgetReplica, readReplica, takeReplica, writeReplica } from '../../replication/target/replica.ts';
+import { namedAsHere } from '../../replication/target/snapshots.ts';
+import type { VolumeFormat } from '../../storage/driver.ts';
+import { listenForNode } from '../../storage/streams/node-stream.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { announceLanding, isSent, removeLanding } from '../../transfer/endpoint-file.ts';
+import { withMountedTrees } from '../../transfer/mounted-trees.ts';
+import { receiveTree } from '../../transfer/rsync.ts';
+import { addressFor, untilLocked, watchOrigin } from '../../transfer/source-node.ts';
+import { takeOver } from '../handover.ts';
+import { endArrivalUndo, finishContainerUndo } from '../undo-names.ts';
+import type { ContainerOffer } from './offer.ts';
+import type { MovingTree } from './plan.ts';
+
+/** How often it is checked whether all has been sent (ms): the container is down meanwhile. */
+const lookEvery = 20;
+
+interface PlacedTree extends MovingTree {
+  /** Volume id on this node. */
+  readonly placed: string;
+  readonly placedFormat: VolumeFormat;
+  /** Bytes; 0 for a folder without a limit. */
+  readonly placedSize: number;
+}
+
+export async function receiveContainer(
+  services: GuestServices,
+  vmid: number,
+  offer: ContainerOffer,
+  task: TaskContext,
+): Promise<void> {
+  await guestLock(services, 'lxc', vmid, task, async () => {
+    const origin = await untilLocked(services, 'lxc', vmid, offer, task.signal);
+    task.undo(endArrivalUndo, { vmid });
+    const taken = new AbortController();
+    const signal = AbortSignal.any([task.signal, taken.signal]);
+    const watching = watchOrigin(services, origin, taken, signal);
+    let trees: readonly PlacedTree[] = [];
+    try {
+      trees = await placeTrees(services, vmid, offer.volumes, task);
+      await receiveTrees(services, vmid, trees, offer, signal);
+    } finally {
+      taken.abort();
+      await watching;
+      removeLanding(services.paths, vmid);
+    }
+    const { replication, restart } = offer;
+    const replica = replication === undefined ? undefined : readReplica(services.paths, replication);
+    const copied = replica?.volumes ?? [];
+    const file = await namedAsHere(services, lxcKind, withPlaced(origin.file, trees), copied);
+    if (replication !== undefined) await takeReplica(services.paths, replication);
+    await takeOver(services, 'lxc', origin, file, task.user, task.signal, restart);
+    task.keep();
+    try {
+      if (restart) await startHere(services, offer, origin, trees, task);
+      else if (replication !== undefined) await forgetReplica(services.paths, replication);
+      // Volumes that went to another storage.
+      await removeUnnamed(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
+    } catch (error) {
+      // The container is the other node's again, and what this one has is its copy as before.
+      if (replication !== undefined && replica) await writeReplica(services.paths, replication, replica);
+      throw error;
+    }
+  });
+}
+
+async function placeTrees(
+  services: GuestServices,
+  vmid: number,
+  volumes: readonly MovingTree[],
+  task: TaskContext,
+): Promise<PlacedTree[]> {
+  const placed: PlacedTree[] = [];
+  for (const volume of volumes) {
+    const { key, volid, storage, format, size, room } = volume;
+    const { capabilities } = await services.storage.driver(storage);
+    const placedFormat = lxcKind.copyFormat({ key, format }, capabilities, undefined);
+    if (!placedFormat)
+      throw new RyokanError(
+        'unsupported',
+        msg(
+          'migration.noContainerFormat',
+        )`Storage '${storage}' on node '${services.settings.node}' has no format that containers can use. Choose another target storage`,
+      );
+    const source = { volid, name: '', content: 'images', format, size, used: size } as const;
+    const plan = {
+      key,
+      source,
+      storage,
+      format: placedFormat,
+      size: placedFormat === 'subvol' ? size : room,
+    };
+    const onPlaced = (made: string) => task.undo(settleCopyUndo, { vmid, volid: made });
+    const made = await makeTarget(services, plan, vmid, task, onPlaced);
+    // Owner and mode of its root folder come with the files.
+    if (placedFormat === 'raw') await makeTree(await services.storage.path(made.volid), 'raw', []);
+    placed.push({ ...volume, placed: made.volid, placedFormat, placedSize: made.size });
+  }
+  return placed;
+}
+
+const withPlaced = (file: GuestConfigFile, trees: readonly PlacedTree[]): GuestConfigFile =>
+  trees.reduce(
+    (changed, { volid, placed, placedSize }) =>
+      replaceVolume(lxcKind, changed, volid, placed, placedSize ? formatSize(placedSize) : undefined),
+    file,
+  );
+
+/** Takes in what the other node sends, as often as it sends it; resolves when that has sent all, and it is on disk. */
+async function receiveTrees(
+  services: GuestServices,
+  vmid: number,
+  trees: readonly PlacedTree[],
+  { network }: ContainerOffer,
+  signal: AbortSignal,
+): Promise<void> {
+  const { server, address } = await listenForNode(addressFor(services, network));
+  const arriving = trees.map(({ key, placed, placedFormat }) => ({
+    ...{ key, volid: placed, format: placedFormat },
+  }));
+  try {
+    await withMountedTrees(services, arriving, async (placeOf) => {
+      const open = new Set<Promise<void>>();
+      server.on('secureConnection', (connection) => {
+        connection.on('error', () => {});
+        const work = receiveTree(connection, placeOf, signal)
+          .catch((error: unknown) => services.log.warn({ vmid, error }, 'a volume was not received'))
+          .finally(() => {
+            connection.end();
+            open.delete(work);
+          });
+        open.add(work);
+      });
+      announceLanding(services.paths, vmid, address);
+      while (!isSent(services.paths, vmid)) await sleep(lookEvery, undefined, { signal });
+      await Promise.all(open);
+    });
+  } finally {
+    server.close();
+  }
+}
+
+/** The container is this node's, and locked until it runs: so the other node can have it back when it does not start here. */
+async function startHere(
+  services: GuestServices,
+  { source }: ContainerOffer,
+  origin: StoredGuest,
+  trees: readonly PlacedTree[],
+  task: TaskContext,
+): Promise<void> {
+  const { vmid, file } = origin;
+  const { store, settings } = services;
+  task.undo(finishContainerUndo, { vmid });
+  try {
+    await startContainer(services, vmid, { skiplock: true }, task);
+  } catch (error) {
+    await handOver(store, { type: 'lxc', vmid, from: settings.node, to: source }, task.user, () => file);
+    for (const { placed } of trees) await removeIfThere(services, placed);
+    throw error;
+  }
+  await changeFile(services, vmid, task.user, unlocked);
+  task.keep();
+}

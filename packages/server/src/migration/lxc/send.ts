@@ -1,0 +1,189 @@
+/**
+ * The old node's part in a container's migration. Its files are copied while it runs; then it shuts down, what has changed meanwhile follows, and
+ * the new node starts it.
+ */
+import { randomBytes } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { callNode } from '../../cluster/rpc/node-calls.ts';
+import { guestLock } from '../../guests/core/guest-lock.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
+import { stagePath } from '../../guests/lxc/host-input.ts';
+import { shutDown } from '../../guests/lxc/lifecycle/power.ts';
+import { monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
+import { untilReleased } from '../../guests/lxc/volumes/foreign-use.ts';
+import { MountNamespace } from '../../guests/lxc/volumes/mount-namespace.ts';
+import type { MustWait } from '../../host/process/pause-when-full.ts';
+import type { ReplicationJob } from '../../replication/jobs.ts';
+import { becomeReplica } from '../../replication/target/replica.ts';
+import { openStream } from '../../storage/streams/node-stream.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { flushTree, type SentTree, sendTree } from '../../transfer/rsync.ts';
+import { targetMustWait } from '../../transfer/target-space.ts';
+import { type Arrival, beginArrival, untilEnded, untilListening } from '../../transfer/target-task.ts';
+import { lockForMigration } from '../handover.ts';
+import type { Landing } from '../protocol.ts';
+import { removeLeft, untilGone } from '../source-cleanup.ts';
+import { settleContainerUndo } from '../undo-names.ts';
+import type { ContainerOffer } from './offer.ts';
+import {
+  type ContainerMigrationRequest,
+  type MovingTree,
+  planContainerMigration,
+  usedVolumes,
+} from './plan.ts';
+
+export interface ContainerMigrationOptions extends ContainerMigrationRequest {
+  /** Seconds that the container gets to shut down; then it is stopped. */
+  readonly timeout: number;
+  readonly network?: string | undefined;
+  /** Bytes a second; undefined for no limit. */
+  readonly rateLimit?: number | undefined;
+  /** A replication job to the new node, and how its copy is brought up to date. The container's lock is held meanwhile. */
+  readonly replication?: { readonly job: ReplicationJob; update(): Promise<void> } | undefined;
+}
+
+/** A copy of the running container's files that took longer (ms) is followed by another one: the interruption gets shorter by that. */
+const longCopy = 10_000;
+const mostCopies = 4;
+
+export async function migrateContainer(
+  services: GuestServices,
+  options: ContainerMigrationOptions,
+  task: TaskContext,
+): Promise<void> {
+  const { vmid, target, replication } = options;
+  await guestLock(services, 'lxc', vmid, task, async () => {
+    const { running, volumes, replicas } = await planContainerMigration(services, options);
+    const volids = volumes.map(({ volid }) => volid);
+    task.undo(settleContainerUndo, { vmid, running: running ? 1 : 0, volids: volids.join(' ') });
+    const guest = await lockForMigration(services, 'lxc', vmid, task.user);
+    const offer: ContainerOffer = {
+      ...{ source: services.settings.node, digest: guest.digest, volumes, restart: running },
+      ...(options.network === undefined ? {} : { network: options.network }),
+      ...(replication ? { replication: replication.job.id } : {}),
+    };
+    const path = `/nodes/${target}/lxc/${vmid}/arrival`;
+    const arrival: Arrival = { services, target, path, task };
+    const upid = await beginArrival(arrival, offer);
+    task.log(msg('migration.preparesContainer')`node '${target}' is preparing CT ${vmid}: ${upid}`);
+    const landing = await untilListening(arrival, upid);
+    const mustWait = targetMustWait(
+      arrival,
+      volumes.map(({ storage }) => storage),
+    );
+    const sending = { services, options, volumes, landing, mustWait, task };
+    if (running) {
+      await replication?.update();
+      await sendWhileRunning(sending);
+    }
+    const begin = performance.now();
+    if (running) {
+      await shutDown(services, vmid, { timeout: options.timeout, forceStop: true }, task);
+      for (const { volid } of usedVolumes(guest.file)) await releaseImage(services, volid);
+    }
+    await replication?.update();
+    await sendStopped(sending);
+    await callNode(services, target, { method: 'DELETE', path }, task.signal);
+    await untilEnded(arrival, upid);
+    const interruption = Math.round(performance.now() - begin);
+    if (running) task.log(msg('migration.interruption')`the container was down for ${interruption} ms`);
+    await untilGone(services, guest);
+    task.keep();
+    const isOver = replication?.job.removal !== undefined;
+    if (replication && !isOver)
+      await becomeReplica(services, replication.job, randomBytes(16).toString('hex'), {
+        file: guest.file,
+        volids: replicas,
+      });
+    await removeLeft(services, isOver ? [...volids, ...replicas] : volids, task);
+    task.log(msg('migration.containerMoved')`CT ${vmid} is on node '${target}'`);
+  });
+}
+
+async function releaseImage({ storage }: GuestServices, volid: string): Promise<void> {
+  const path = await storage.path(volid);
+  if (statSync(path, { throwIfNoEntry: false })?.isFile()) await untilReleased(path);
+}
+
+interface Sending {
+  readonly services: GuestServices;
+  readonly options: ContainerMigrationOptions;
+  readonly volumes: readonly MovingTree[];
+  readonly landing: Landing;
+  readonly mustWait: MustWait;
+  readonly task: TaskContext;
+}
+
+/** From where the container itself has its volumes: unused ones, and those of changes that wait, follow when it is down. */
+async function sendWhileRunning(sending: Sending): Promise<void> {
+  const { services, options, volumes, task } = sending;
+  const mounted = volumes.filter(({ key }) => !key.startsWith('unused'));
+  if (mounted.length === 0) return;
+  for (let copies = 1; copies <= mostCopies; copies++) {
+    const begin = performance.now();
+    for (const volume of mounted) {
+      const monitor = monitorProcess(services.paths, options.vmid);
+      // It has ended by itself.
+      if (!monitor) return;
+      const place = { namespace: monitor.pid, folder: stagePath(volume.key) };
+      // What programs change in memory gets its time when it is written out; after that a new change gets a new time.
+      await flushTree(place);
+      await send(sending, volume, { ...place, isInUse: true });
+    }
+    const took = performance.now() - begin;
+    task.log(
+      msg(
+        'migration.copiedRunning',
+      )`copied the files of the running container in ${Math.round(took / 1000)} s`,
+    );
+    if (took < longCopy) return;
+  }
+}
+
+async function sendStopped(sending: Sending): Promise<void> {
+  const { services, volumes, task } = sending;
+  if (volumes.length === 0) return;
+  const namespace = await MountNamespace.open([], services.paths.lxcRun);
+  try {
+    for (const volume of volumes) {
+      const folder = namespace.folder(volume.key);
+      const path = await services.storage.path(volume.volid);
+      await namespace.mount([...(await mountOf(volume.format, path, 'rw')), folder]);
+      try {
+        await send(sending, volume, { namespace: namespace.pid, folder, isInUse: false });
+      } finally {
+        await namespace.unmount(folder);
+      }
+      task.log(msg('migration.copied')`copied '${volume.volid}'`);
+    }
+  } finally {
+    namespace.close();
+  }
+}
+
+async function send(
+  { volumes, landing, mustWait, options, task }: Sending,
+  { key, volid }: MovingTree,
+  place: Omit<SentTree, 'key'>,
+): Promise<void> {
+  const { host, port = 0, key: secret = '' } = landing;
+  const connection = await openStream({ host, port, key: secret }, task.signal);
+  const done = volumes.findIndex((one) => one.key === key);
+  const note = msg('migration.copying')`copying '${parseVolumeId(volid).name}'`;
+  try {
+    await sendTree(
+      connection,
+      { ...place, key },
+      {
+        ...{ signal: task.signal, mustWait },
+        rateLimit: options.rateLimit,
+        onProgress: (fraction) => task.progress((done + fraction) / volumes.length, note),
+      },
+    );
+  } finally {
+    connection.destroy();
+  }
+}

@@ -1,0 +1,72 @@
+/** How interrupted migrations of containers are settled. The configuration decides whose the container is. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { changeFile, guestOwner, readGuest, unlocked } from '../../guests/core/guest-store.ts';
+import { removeUnusedVolume } from '../../guests/core/undo-volume.ts';
+import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
+import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
+import { textArg, type UndoArgs, type UndoContext } from '../../tasks/undo.ts';
+
+/** How long the new node may take to start a container, or to give it back (ms). */
+const startPatience = 120_000;
+
+/** On the old node: it gets its container back, running as before, or has lost it and removes what that has left. Safe to repeat. */
+export async function settleContainer(
+  services: GuestServices,
+  args: UndoArgs,
+  context: UndoContext,
+): Promise<void> {
+  const vmid = Number(args.vmid);
+  const { store, settings } = services;
+  const owner = () => guestOwner(store, vmid)?.node;
+  for (const end = Date.now() + startPatience; Date.now() < end; await sleep(100)) {
+    if (owner() === settings.node) {
+      try {
+        return await comeBack(services, vmid, args.running === 1);
+      } catch (error) {
+        // The new node was faster.
+        if (owner() === settings.node) throw error;
+      }
+    } else if (!isLocked(services, vmid)) break;
+  }
+  const hasMoved = owner() !== undefined && !isLocked(services, vmid);
+  if (!hasMoved) return;
+  const failures: unknown[] = [];
+  for (const volid of textArg(args, 'volids').split(' ').filter(Boolean))
+    await removeUnusedVolume(services, volid, context).catch((error: unknown) => failures.push(error));
+  if (failures.length > 0) throw failures[0];
+}
+
+/** On the new node, when its worker has died: all files of the container are here, so that it starts. Safe to repeat. */
+export async function finishContainer(services: GuestServices, args: UndoArgs): Promise<void> {
+  const vmid = Number(args.vmid);
+  if (guestOwner(services.store, vmid)?.node === services.settings.node && isLocked(services, vmid))
+    await comeBack(services, vmid, true);
+}
+
+function isLocked({ store }: GuestServices, vmid: number): boolean {
+  const owner = guestOwner(store, vmid);
+  return (
+    owner !== undefined && readGuest(store, owner.type, owner.node, vmid).file.properties.lock === 'migrate'
+  );
+}
+
+async function comeBack(services: GuestServices, vmid: number, wasRunning: boolean): Promise<void> {
+  await changeFile(services, vmid, 'undo', (file) =>
+    file.properties.lock === 'migrate' ? unlocked(file) : file,
+  );
+  if (!wasRunning || isRunning(services.paths, vmid)) return;
+  const { log, warn } = logOf(services, vmid);
+  // A failing start leaves what the next one takes away.
+  await startContainer(
+    services,
+    vmid,
+    {},
+    { log, warn, undo: () => {}, signal: new AbortController().signal },
+  );
+}
+
+const logOf = ({ log }: GuestServices, vmid: number) => ({
+  log: (line: unknown) => log.info({ vmid, line: String(line) }, 'interrupted migration'),
+  warn: (line: unknown) => log.warn({ vmid, reason: String(line) }, 'interrupted migration'),
+});

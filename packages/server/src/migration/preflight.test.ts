@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest';
+import { bridgesOf, isUsable } from './preflight.ts';
+import { neededCpu } from './qemu/cpu-requirements.ts';
+
+it('knows the bridges of a guest, each once', () => {
+  const properties = {
+    net0: 'virtio=02:00:00:00:00:01,bridge=vmbr0,tag=5',
+    net1: 'name=eth1,bridge=vmbr1,type=veth',
+    net2: 'virtio=02:00:00:00:00:02,bridge=vmbr0',
+    net3: 'virtio=02:00:00:00:00:03',
+    name: 'a,bridge=vmbr9',
+  };
+  expect(bridgesOf(properties)).toEqual(['vmbr0', 'vmbr1']);
+});
+
+it('compares processors where they decide about a start or a running guest', () => {
+  const args = (accelerator: string, cpu: string) => ['-accel', accelerator, '-cpu', cpu];
+  expect(neededCpu(args('kvm', 'Haswell,enforce=on'), false)).toEqual({
+    accelerator: 'kvm',
+    cpu: 'Haswell,enforce=on',
+  });
+  expect(neededCpu(args('kvm', 'host'), true)?.cpu).toBe('host');
+  expect(neededCpu(args('kvm', 'host'), false)).toBeUndefined();
+  expect(neededCpu(args('tcg,thread=multi', 'Haswell'), true)).toBeUndefined();
+  expect(neededCpu(args('tcg,thread=multi', 'max'), true)?.accelerator).toBe('tcg');
+});
+
+it('takes a mapping for usable that has a device of the node without a problem, or several', () => {
+  const map = ['node=pve1,id=1234:5678,path=01:00.0', 'node=pve2,id=1234:5678,path=02:00.0'];
+  const checks = [{ severity: 'error' }];
+  expect(isUsable({ id: 'gpu', map, checks: [] }, 'pve2')).toBe(true);
+  expect(isUsable({ id: 'gpu', map, checks }, 'pve2')).toBe(false);
+  expect(isUsable({ id: 'gpu', map, checks }, 'pve3')).toBe(false);
+  expect(isUsable({ id: 'gpu', map: [...map, map[1] ?? ''], checks }, 'pve2')).toBe(true);
+  expect(isUsable(undefined, 'pve2')).toBe(false);
+});

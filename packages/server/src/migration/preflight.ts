@@ -1,0 +1,151 @@
+/** What other nodes lack for a guest, by their own account, so that people learn it before a migration begins. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { readMembers } from '../cluster/members-document.ts';
+import { callNode } from '../cluster/rpc/node-calls.ts';
+import type { ConfigProperties } from '../guests/core/config/config-file.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { GuestType, StoredGuest } from '../guests/core/guest-store.ts';
+import type { MappingKind } from '../guests/core/mappings.ts';
+import { type CpuNeeds, cpuNeeds } from './qemu/cpu-requirements.ts';
+import { mappedDevices, type NodeDevice, nodeDevices } from './qemu/node-devices.ts';
+
+export interface GuestNeeds {
+  readonly bridges: readonly string[];
+  readonly mapped: readonly Required<NodeDevice>[];
+  readonly cpu: CpuNeeds | undefined;
+}
+
+export interface NodeLacks {
+  readonly bridges: readonly string[];
+  /** `hostpci0`, `usb1`, …: the node has no such device for the mapping. */
+  readonly devices: readonly string[];
+  /** Features of the guest's processor. */
+  readonly cpuFlags: readonly string[];
+}
+
+export async function needsOf(
+  services: GuestServices,
+  type: GuestType,
+  { vmid, file: { properties } }: StoredGuest,
+): Promise<GuestNeeds> {
+  const bridges = bridgesOf(properties);
+  if (type === 'lxc') return { bridges, mapped: [], cpu: undefined };
+  const mapped = mappedDevices(nodeDevices(properties));
+  // What QEMU does not tell beforehand, its start on the other node does.
+  const cpu = await cpuNeeds(services, vmid, properties).catch(() => undefined);
+  return { bridges, mapped, cpu };
+}
+
+export function bridgesOf(properties: ConfigProperties): string[] {
+  const found = Object.entries(properties).flatMap(([key, text]) => {
+    const bridge = /^net\d+$/.test(key) ? /(?:^|,)bridge=([^,]+)/.exec(text)?.[1] : undefined;
+    return bridge === undefined ? [] : [bridge];
+  });
+  return [...new Set(found)];
+}
+
+type Ask = <T>(path: string) => Promise<T | undefined>;
+
+/** A node that does not answer lacks nothing that is known. */
+export async function nodeLacks(
+  services: GuestServices,
+  needs: GuestNeeds,
+  node: string,
+): Promise<NodeLacks> {
+  const ask: Ask = <T>(path: string) =>
+    callNode<T>(services, node, { method: 'GET', path }).catch(() => undefined);
+  const [bridges, devices, cpuFlags] = await Promise.all([
+    missingBridges(ask, needs, node),
+    missingDevices(ask, needs, node),
+    missingFlags(ask, needs),
+  ]);
+  return { bridges, devices, cpuFlags };
+}
+
+async function missingBridges(ask: Ask, { bridges }: GuestNeeds, node: string): Promise<string[]> {
+  if (bridges.length === 0) return [];
+  const present = await ask<{ iface: string }[]>(`/nodes/${node}/network?type=any_bridge`);
+  return present ? bridges.filter((name) => !present.some(({ iface }) => iface === name)) : [];
+}
+
+interface CheckedMapping {
+  readonly id: string;
+  readonly map: readonly string[];
+  readonly checks?: readonly { readonly severity: string }[];
+  /** What `checks` is called for USB devices. */
+  readonly error?: readonly { readonly severity: string }[];
+}
+
+async function missingDevices(ask: Ask, { mapped }: GuestNeeds, node: string): Promise<string[]> {
+  const kinds = [...new Set(mapped.map(({ mapping }) => mapping.kind))];
+  const answers = await Promise.all(
+    kinds.map(async (kind): Promise<[MappingKind, CheckedMapping[] | undefined]> => {
+      return [kind, await ask<CheckedMapping[]>(`/cluster/mapping/${kind}?check-node=${node}`)];
+    }),
+  );
+  const rows = new Map(answers);
+  return mapped
+    .filter(({ mapping: { kind, id } }) => {
+      const list = rows.get(kind);
+      return (
+        list &&
+        !isUsable(
+          list.find((one) => one.id === id),
+          node,
+        )
+      );
+    })
+    .map(({ key }) => key);
+}
+
+/** Of several devices, one that is as the mapping says is enough; which one is not, the node does not tell. */
+export function isUsable(mapping: CheckedMapping | undefined, node: string): boolean {
+  if (!mapping) return false;
+  const devices = mapping.map.filter((text) => text.split(',').includes(`node=${node}`)).length;
+  const problems = mapping.checks ?? mapping.error ?? [];
+  return devices > 1 || (devices === 1 && problems.length === 0);
+}
+
+async function missingFlags(ask: Ask, { cpu }: GuestNeeds): Promise<string[]> {
+  if (!cpu) return [];
+  const rows = await ask<{ name: string }[]>(`/cluster/qemu/cpu-flags?accel=${cpu.accelerator}`);
+  if (!rows) return [];
+  if (rows.length === 0) return [cpu.accelerator];
+  const present = new Set(rows.map(({ name }) => name));
+  return cpu.flags.filter((flag) => !present.has(flag));
+}
+
+/** Throws 'state' with the nodes that have what the target lacks. */
+export async function demandNothingLacks(
+  services: GuestServices,
+  type: GuestType,
+  guest: StoredGuest,
+  target: string,
+): Promise<void> {
+  const needs = await needsOf(services, type, guest);
+  const lacks = await nodeLacks(services, needs, target);
+  if (!lacksAny(lacks)) return;
+  const members = Object.keys(readMembers(services.store)?.nodes ?? {});
+  const others = members.filter((node) => node !== target && node !== services.settings.node);
+  const looks = await Promise.all(others.map((node) => nodeLacks(services, needs, node)));
+  const good = others.filter((_node, index) => !lacksAny(looks[index]));
+  throw new RyokanError('state', problemOf(target, lacks, good.join(', ') || '-'));
+}
+
+export const lacksAny = (lacks: NodeLacks | undefined): boolean =>
+  lacks !== undefined && lacks.bridges.length + lacks.devices.length + lacks.cpuFlags.length > 0;
+
+function problemOf(target: string, { bridges, devices, cpuFlags }: NodeLacks, good: string): Text {
+  if (bridges.length > 0)
+    return msg(
+      'migration.missingBridges',
+    )`Node '${target}' does not have the bridges of the guest: ${bridges.join(', ')}. Nodes that have them: ${good}`;
+  if (devices.length > 0)
+    return msg(
+      'migration.missingDevices',
+    )`Node '${target}' does not have the mapped devices of the guest: ${devices.join(', ')}. Nodes that have them: ${good}`;
+  return msg(
+    'migration.otherCpu',
+  )`The processor of node '${target}' lacks features that the guest uses: ${cpuFlags.join(', ')}. Nodes that have them: ${good}. Choose a CPU type that all nodes have`;
+}

@@ -1,0 +1,100 @@
+/** What the firewall knows of a running VM's connections goes to the new node with it. */
+import { msg } from '@ryokan/api/text.ts';
+import { callNode } from '../../cluster/rpc/node-calls.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { InterfaceAddresses } from '../../guests/guest-addresses.ts';
+import { withGuestAgent } from '../../guests/qemu/agent/agent.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import { run } from '../../host/process/exec.ts';
+import { guardedNetDevices } from '../../network/firewall/guard.ts';
+import { forgetConnections, trackedConnections } from '../../network/tracked-connections.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+
+/** Characters in one call; its body has room for half a MiB. */
+const longestCall = 400_000;
+
+/**
+ * Addresses of the VM on network devices that the firewall protects: those that cloud-init gives it, that the node has talked to, and that
+ * its guest agent reports.
+ */
+export async function protectedAddresses(
+  services: GuestServices,
+  vmid: number,
+  qmp: QmpClient,
+): Promise<string[]> {
+  const netDevices = guardedNetDevices(services.paths, vmid);
+  if (netDevices.length === 0) return [];
+  const macs = new Set(netDevices.map(({ mac }) => mac.toLowerCase()));
+  const [neighbours, reported] = await Promise.all([
+    neighboursWith(macs),
+    reportedAddresses(services, vmid, macs, qmp).catch(() => []),
+  ]);
+  const configured = netDevices.flatMap(({ addresses = [] }) => addresses);
+  const all = [...configured, ...neighbours, ...reported].map((address) => address.toLowerCase());
+  return [...new Set(all)].filter((address) => !/^(?:fe80:|169\.254\.)/.test(address));
+}
+
+async function neighboursWith(macs: ReadonlySet<string>): Promise<string[]> {
+  const { stdout } = await run('ip', ['-json', 'neighbour', 'show']);
+  const rows = JSON.parse(stdout || '[]') as { dst: string; lladdr?: string }[];
+  return rows.filter(({ lladdr = '' }) => macs.has(lladdr.toLowerCase())).map(({ dst }) => dst);
+}
+
+async function reportedAddresses(
+  services: GuestServices,
+  vmid: number,
+  macs: ReadonlySet<string>,
+  qmp: QmpClient,
+): Promise<string[]> {
+  type Reported = InterfaceAddresses & { readonly 'hardware-address'?: string };
+  const interfaces = await withGuestAgent(
+    services,
+    vmid,
+    (agent) => agent.call<readonly Reported[]>('guest-network-get-interfaces', {}, { timeout: 2_000 }),
+    { patience: 1_000, qmp: async () => qmp },
+  );
+  return interfaces
+    .filter((one) => macs.has((one['hardware-address'] ?? '').toLowerCase()))
+    .flatMap((one) => one['ip-addresses'] ?? [])
+    .map((one) => one['ip-address']);
+}
+
+/** Never rejects: a connection that the new node does not know may stall, and nothing else. */
+export async function sendConnections(
+  services: GuestServices,
+  vmid: number,
+  target: string,
+  addresses: readonly string[],
+  task: Pick<TaskContext, 'log' | 'signal'>,
+): Promise<void> {
+  if (addresses.length === 0) return;
+  try {
+    const lines = await trackedConnections(addresses);
+    const path = `/nodes/${target}/qemu/${vmid}/arrival/connections`;
+    for (const connections of partsOf(lines, longestCall))
+      await callNode(services, target, { method: 'POST', path, params: { connections } }, task.signal);
+    task.log(msg('migration.connections')`transferred ${lines.length} tracked connections`);
+  } catch (error) {
+    task.log(
+      msg(
+        'migration.connectionsLost',
+      )`failed to transfer the tracked connections; some of them may be interrupted: ${String(error)}`,
+    );
+  }
+}
+
+/** Whole lines, joined up to a length. */
+export function partsOf(lines: readonly string[], longest: number): string[] {
+  const parts: string[] = [];
+  for (const line of lines) {
+    const last = parts.at(-1);
+    if (last !== undefined && last.length + line.length < longest)
+      parts[parts.length - 1] = `${last}\n${line}`;
+    else parts.push(line);
+  }
+  return parts;
+}
+
+/** The guest is on another node. */
+export const endConnections = (addresses: readonly string[]): Promise<void> =>
+  addresses.length === 0 ? Promise.resolve() : forgetConnections(addresses).catch(() => {});

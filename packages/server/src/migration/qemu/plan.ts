@@ -1,0 +1,160 @@
+/** What a migration of a VM takes along, and what keeps it from moving. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest } from '../../guests/core/guest-store.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
+import type { StreamFormat } from '../../storage/streams/format.ts';
+import { sendFormats } from '../../storage/streams/volume-streams.ts';
+import {
+  demandStorages,
+  isOnNode,
+  type LocalVolume,
+  localVolumes,
+  missingStorages,
+} from '../../transfer/local-volumes.ts';
+import type { MovingVolume } from '../protocol.ts';
+import { boundWhileRunning, nodeDevices } from './node-devices.ts';
+
+export interface MigrationRequest {
+  readonly vmid: number;
+  readonly target: string;
+  /** The guest may be moved while it runs. */
+  readonly online: boolean;
+  readonly withLocalDisks: boolean;
+  /** Also with devices that only this node has, while the guest is shut down. */
+  readonly force?: boolean;
+  /** Where volumes of a storage go; `*`: all others. Without an entry: to the storage of the same name. */
+  readonly storages: ReadonlyMap<string, string>;
+  /** Volumes of which the new node has a copy by replication, with their snapshots; without the bases of linked clones. */
+  readonly replicas?: readonly string[];
+  /** It gets them for this migration. */
+  readonly copiesFirst?: boolean;
+}
+
+export interface MigrationPlan {
+  readonly running: boolean;
+  readonly volumes: readonly MovingVolume[];
+}
+
+/** Throws what forbids the migration, in the order in which people can do something about it. */
+export async function planMigration(
+  services: GuestServices,
+  request: MigrationRequest,
+): Promise<MigrationPlan> {
+  const { vmid, target } = request;
+  const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  const running = isRunning(services.paths, vmid);
+  if (running && !request.online)
+    throw refuse(
+      msg('migration.running')`VM ${vmid} is running. Use online migration (--online), or shut it down first`,
+    );
+  const bound = boundWhileRunning(services.store, guest.file.properties);
+  if (running && bound.length > 0)
+    throw refuse(
+      msg(
+        'migration.boundResources',
+      )`can't migrate VM which uses local devices: ${bound.join(', ')}. Shut it down first, or detach them`,
+    );
+  const unmapped = nodeDevices(guest.file.properties).filter(({ mapping }) => !mapping);
+  if (unmapped.length > 0 && !request.force)
+    throw refuse(
+      msg(
+        'migration.unmappedDevices',
+      )`can't migrate VM which uses local devices: ${unmapped.map(({ key }) => key).join(', ')}. Detach them, or use resource mappings with devices of both nodes`,
+    );
+  demandStorages(services, vmid, target, (node) => missingStorages(services, guest.file, node));
+  const local = localVolumes(services, guest.file);
+  for (const volume of local) demandMovable(volume, running && !isCopied(request, volume));
+  const moving = local.filter(
+    (volume) => volume.kind !== 'cloudinit' && (request.copiesFirst || !isCopied(request, volume)),
+  );
+  if (running && moving.length > 0 && !request.withLocalDisks)
+    throw refuse(
+      msg(
+        'migration.localDisks',
+      )`can't live migrate attached local disks without with-local-disks option: ${moving.map(({ volid }) => volid).join(', ')}`,
+    );
+  return {
+    running,
+    volumes: await Promise.all(local.map((one) => placeOf(services, request, one, running))),
+  };
+}
+
+function demandMovable({ key, volid, kind, inSnapshot }: LocalVolume, running: boolean): void {
+  if (kind === 'cdrom')
+    throw refuse(
+      msg(
+        'migration.localDisc',
+      )`The disc '${volid}' in drive '${key}' exists only on this node. Eject it first`,
+    );
+  if (running && inSnapshot && kind !== 'memory')
+    throw refuse(
+      msg(
+        'migration.snapshotsRunning',
+      )`Disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0 or the replication job to the target node, or shut the VM down`,
+    );
+}
+
+/** Has the new node a copy that becomes the volume itself? */
+function isCopied(
+  { replicas, storages }: MigrationRequest,
+  { volid, inSnapshot }: Pick<LocalVolume, 'volid' | 'inSnapshot'>,
+): boolean {
+  const from = parseVolumeId(volid).storage;
+  const wanted = inSnapshot ? from : (storages.get(from) ?? storages.get('*') ?? from);
+  return wanted === from && replicas?.includes(withoutBase(volid)) === true;
+}
+
+async function placeOf(
+  services: GuestServices,
+  request: MigrationRequest,
+  volume: LocalVolume,
+  running: boolean,
+): Promise<MovingVolume> {
+  const { target, storages } = request;
+  const { key, volid, kind } = volume;
+  const from = parseVolumeId(volid).storage;
+  const isReplica = isCopied(request, volume);
+  const stream = isReplica ? undefined : await streamOf(services, volume, running);
+  // Snapshots name their volumes, too.
+  const storage = stream || isReplica ? from : (storages.get(from) ?? storages.get('*') ?? from);
+  services.storage.demandContent(storage, qemuKind.content);
+  if (!isOnNode(services, storage, target))
+    throw refuse(
+      msg(
+        'migration.noStorage',
+      )`Storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
+    );
+  const { format, size } = await services.storage.info(volid);
+  const generated = kind === 'cloudinit';
+  return {
+    ...{ key, volid, format, size, storage, generated, isReplica },
+    ...(stream ? { stream } : {}),
+    ...(kind === 'memory' || kind === 'unused' ? { isIdle: true } : {}),
+    ...(running && key === 'tpmstate0' ? { comesWithMemory: true } : {}),
+  };
+}
+
+/** How a volume that nobody writes to is sent as it is; undefined: its present state is copied. */
+async function streamOf(
+  services: GuestServices,
+  { volid, kind, inSnapshot }: LocalVolume,
+  running: boolean,
+): Promise<StreamFormat | undefined> {
+  const isUnused = running && kind === 'unused';
+  if (!inSnapshot && !isUnused) return undefined;
+  const withSnapshots = kind !== 'memory' && inSnapshot;
+  const volume = await services.storage.info(volid);
+  const [format] = await sendFormats(services, volume, withSnapshots ? { withSnapshots } : {});
+  if (format) return format;
+  throw refuse(
+    msg(
+      'migration.snapshotsStay',
+    )`Storage '${parseVolumeId(volid).storage}' cannot send '${volid}' with its snapshots. Delete the snapshots, or move the disk to a shared storage first`,
+  );
+}
+
+const refuse = (problem: Text): RyokanError => new RyokanError('state', problem);

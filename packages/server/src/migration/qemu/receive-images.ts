@@ -1,0 +1,74 @@
+/** Disks of a guest that does not run: QEMU's storage daemon takes in what the other node's qemu-img writes. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { ImageSource } from '../../storage/driver.ts';
+import { imageOptions, keyObjects } from '../../storage/images/qemu-img.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { announceLanding, isSent } from '../../transfer/endpoint-file.ts';
+import { credentials, credentialsOption, freePort, newKey, writeKey } from './channel.ts';
+
+const program = 'qemu-storage-daemon';
+/** How often it is checked whether all has been sent (ms). */
+const lookEvery = 100;
+
+/** Resolves when the other node has said that it has sent all, and that is on disk. */
+export async function receiveImages(
+  services: GuestServices,
+  vmid: number,
+  /** Volume ids by the names of their exports. */
+  volumes: ReadonlyMap<string, string>,
+  encrypted: boolean,
+  host: string,
+  task: Pick<TaskContext, 'signal'>,
+): Promise<void> {
+  const key = encrypted ? newKey() : undefined;
+  if (key !== undefined) writeKey(services.paths, vmid, key);
+  const port = await freePort(host);
+  const args = key === undefined ? [] : ['--object', credentialsOption(services.paths, vmid, 'server')];
+  const images: [string, ImageSource][] = [];
+  for (const [name, volid] of volumes) images.push([name, await services.storage.imageSource(volid)]);
+  args.push(...keyObjects(...images.map(([, image]) => image)));
+  for (const [name, image] of images) args.push('--blockdev', `${imageOptions(image)},node-name=${name}`);
+  const tls = key === undefined ? '' : `,tls-creds=${credentials}`;
+  args.push('--nbd-server', `addr.type=inet,addr.host=${host},addr.port=${port}${tls}`);
+  for (const name of volumes.keys())
+    args.push('--export', `type=nbd,id=export-${name},node-name=${name},name=${name},writable=on`);
+  const ready = join(services.paths.qemuRun, `${vmid}.images-pid`);
+  rmSync(ready, { force: true });
+  args.push('--pidfile', ready);
+  const server = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  let words = '';
+  server.stderr.on('data', (chunk: Buffer) => {
+    words = (words + chunk.toString('utf8')).slice(-2000);
+  });
+  const exited = once(server, 'exit');
+  exited.catch(() => {});
+  const until = async (done: () => boolean): Promise<void> => {
+    while (!done()) {
+      await sleep(lookEvery, undefined, { signal: task.signal });
+      if (server.exitCode !== null)
+        throw new RyokanError('failed', msg('migration.imagesFailed')`${program} ended: ${words.trim()}`);
+    }
+  };
+  try {
+    // Written when it listens.
+    await until(() => existsSync(ready));
+    announceLanding(services.paths, vmid, {
+      host,
+      diskPort: port,
+      ...(key === undefined ? {} : { key }),
+    });
+    await until(() => isSent(services.paths, vmid));
+  } finally {
+    // Asked to end, it writes out all that it holds.
+    if (server.exitCode === null) server.kill('SIGTERM');
+    await exited;
+    rmSync(ready, { force: true });
+  }
+}

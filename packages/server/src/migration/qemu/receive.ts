@@ -1,0 +1,266 @@
+/** The new node's part in a migration: volumes, a QEMU that waits, and the moment at which the guest is this node's. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
+import { makeTarget } from '../../guests/core/copy/volume-copy.ts';
+import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
+import { guestLock } from '../../guests/core/guest-lock.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { StoredGuest } from '../../guests/core/guest-store.ts';
+import { makeCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
+import { writeCloudInit } from '../../guests/qemu/cloud-init/refresh.ts';
+import { guestMemory } from '../../guests/qemu/command-line/context.ts';
+import { requireQemuConfig } from '../../guests/qemu/config.ts';
+import { parseDrive } from '../../guests/qemu/drive-value.ts';
+import { guestAccount } from '../../guests/qemu/guest-account.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { startGuest } from '../../guests/qemu/lifecycle/start.ts';
+import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import { untilStatus } from '../../guests/qemu/qmp/migration-job.ts';
+import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
+import { memoryInfo } from '../../host/process/procfs.ts';
+import { removeUnnamed } from '../../replication/target/promote.ts';
+import { forgetReplica, mergeIncrement, readReplica, takeReplica } from '../../replication/target/replica.ts';
+import { namedAsHere } from '../../replication/target/snapshots.ts';
+import type { StreamFormat } from '../../storage/streams/format.ts';
+import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
+import { receiveVolume } from '../../storage/streams/volume-streams.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { announceLanding, removeLanding } from '../../transfer/endpoint-file.ts';
+import { addressFor, untilLocked, watchOrigin } from '../../transfer/source-node.ts';
+import { takeOver, withGuestHere } from '../handover.ts';
+import { isWritten, type Landing, type MovingVolume, type Offer } from '../protocol.ts';
+import { endArrivalUndo } from '../undo-names.ts';
+import {
+  addCredentials,
+  credentials,
+  forgetKey,
+  freePort,
+  newKey,
+  removeCredentials,
+  writeKey,
+} from './channel.ts';
+import { receiveImages } from './receive-images.ts';
+import { trackFromHere } from './replica-difference.ts';
+
+export async function receiveGuest(
+  services: GuestServices,
+  vmid: number,
+  offer: Offer,
+  task: TaskContext,
+): Promise<void> {
+  await guestLock(services, 'qemu', vmid, task, async () => {
+    const origin = await untilLocked(services, 'qemu', vmid, offer, task.signal);
+    task.undo(endArrivalUndo, { vmid });
+    const { replication } = offer;
+    if (replication) {
+      await mergeIncrement(services, replication.job, task);
+      await takeReplica(services.paths, replication.job);
+    }
+    const copied = replication ? (readReplica(services.paths, replication.job)?.volumes ?? []) : [];
+    const file = await placeVolumes(services, vmid, origin.file, offer, task);
+    const taken = new AbortController();
+    const signal = AbortSignal.any([task.signal, taken.signal]);
+    const watching = watchOrigin(services, origin, taken, signal);
+    try {
+      const arrival = { services, vmid, offer, origin, file, task: { ...task, signal } };
+      await (offer.running ? receiveRunning(arrival) : receiveStopped(arrival));
+      // Disks that went to another storage.
+      await removeUnnamed(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
+    } finally {
+      taken.abort();
+      await watching;
+      removeLanding(services.paths, vmid);
+      forgetKey(services.paths, vmid);
+    }
+  });
+}
+
+interface ArrivingGuest {
+  readonly services: GuestServices;
+  readonly vmid: number;
+  readonly offer: Offer;
+  /** As it is on the other node. */
+  readonly origin: StoredGuest;
+  /** With the volumes of this node. */
+  readonly file: GuestConfigFile;
+  readonly task: TaskContext;
+}
+
+async function placeVolumes(
+  services: GuestServices,
+  vmid: number,
+  file: GuestConfigFile,
+  { volumes, streams = {} }: Offer,
+  task: TaskContext,
+): Promise<GuestConfigFile> {
+  let placed = file;
+  for (const volume of volumes) {
+    if (volume.stream) await fetchVolume(services, vmid, volume, volume.stream, streams[volume.volid], task);
+    if (volume.isReplica) placed = await namedAsHere(services, qemuKind, placed, [volume.volid]);
+    if (volume.isReplica || volume.stream) continue;
+    const { key, volid, storage, format, size } = volume;
+    const moved = volume.generated
+      ? await placeCloudInit(services, vmid, file, volume, task)
+      : (
+          await makeTarget(
+            services,
+            {
+              key,
+              source: { volid, name: '', content: 'images', format, size, used: size },
+              storage,
+              format,
+              size,
+            },
+            vmid,
+            task,
+            (made) => task.undo(settleCopyUndo, { vmid, volid: made }),
+          )
+        ).volid;
+    placed = replaceVolume(qemuKind, placed, volid, moved);
+  }
+  return placed;
+}
+
+/** Takes in a volume with all that it holds, under the name that it has. */
+async function fetchVolume(
+  services: GuestServices,
+  vmid: number,
+  { volid, storage, format }: MovingVolume,
+  stream: StreamFormat,
+  address: StreamAddress | undefined,
+  task: TaskContext,
+): Promise<void> {
+  if (!address) throw new Error(`the other node does not send '${volid}'`);
+  const { name } = parseVolumeId(volid);
+  const undoable = {
+    ...task,
+    undo: (undo: string, args: Readonly<Record<string, string | number>>) =>
+      undo === 'volume.remove'
+        ? task.undo(settleCopyUndo, { vmid, volid: String(args.volid) })
+        : task.undo(undo, args),
+  };
+  const wanted = {
+    storage,
+    format: stream,
+    volume: format,
+    vmid,
+    name: name.slice(name.lastIndexOf('/') + 1),
+  };
+  const made = await receiveVolume(services, wanted, await openStream(address, task.signal), undoable);
+  task.log(msg('storage.volumeCreated')`created volume '${made}'`);
+}
+
+async function placeCloudInit(
+  services: GuestServices,
+  vmid: number,
+  { properties }: GuestConfigFile,
+  { key, storage }: MovingVolume,
+  task: TaskContext,
+): Promise<string> {
+  const drive = parseDrive(key, properties[key] ?? '');
+  const undoable = {
+    log: task.log,
+    undo: (_name: string, { volid }: Readonly<Record<string, string | number>>) =>
+      task.undo(settleCopyUndo, { vmid, volid: String(volid) }),
+  };
+  const { file } = await makeCloudInitDrive(services, vmid, drive, storage, undoable);
+  await writeCloudInit(services, vmid, requireQemuConfig(properties, vmid), file, guestAccount(), task);
+  return file;
+}
+
+async function receiveRunning({ services, vmid, offer, origin, file, task }: ArrivingGuest): Promise<void> {
+  const { store, settings, paths } = services;
+  const running = offer.running as NonNullable<Offer['running']>;
+  demandFreeMemory(file, vmid, settings.node);
+  const host = addressFor(services, offer.network);
+  const key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
+  const prepare = async () => {
+    // Connects to the cluster's store: the guest stands still while the transaction below is made.
+    store.history(origin.path, 1).catch(() => {});
+    if (key !== undefined) writeKey(paths, vmid, key);
+  };
+  const receive = async (qmp: QmpClient): Promise<boolean> => {
+    const landing = await listen(qmp, paths, vmid, offer, host, key);
+    announceLanding(paths, vmid, landing);
+    await untilStatus(qmp, 'completed', task);
+    // From here on the guest is this node's, whatever fails.
+    await takeOver(services, 'qemu', origin, file, task.user, task.signal);
+    task.keep();
+    if (offer.replication) {
+      await forgetReplica(paths, offer.replication.job);
+      const copied = offer.volumes.filter((one) => one.isReplica && isWritten(one));
+      const keys = copied.map(({ key }) => key);
+      if (!offer.replication.isOver) await trackFromHere(qmp, keys, offer.replication);
+    }
+    if (landing.diskPort !== undefined) await qmp.execute('nbd-server-stop');
+    // The guest does not wait for it.
+    void removeCredentials(qmp);
+    return !running.paused;
+  };
+  const here = { ...services, store: withGuestHere(store, 'qemu', settings.node, origin, file) };
+  const hardware = { ...savedHardware({ ...running.hardware }), incoming: true };
+  await startGuest(here, vmid, { skiplock: true, arrival: { hardware, prepare, receive } }, task);
+}
+
+/** All of a running guest's memory comes at once. Without room for it, the kernel would end other guests. */
+function demandFreeMemory({ properties }: GuestConfigFile, vmid: number, node: string): void {
+  const wanted = guestMemory(requireQemuConfig(properties, vmid));
+  const free = Math.floor(memoryInfo().available / 1024 ** 2);
+  if (wanted <= free) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'migration.memory',
+    )`Node '${node}' has only ${free} MiB of free memory, and VM ${vmid} needs ${wanted} MiB`,
+  );
+}
+
+/** Lets QEMU wait for memory and disks. */
+async function listen(
+  qmp: QmpClient,
+  paths: GuestServices['paths'],
+  vmid: number,
+  { volumes }: Offer,
+  host: string,
+  key: string | undefined,
+): Promise<Landing> {
+  const [port] = await Promise.all([
+    freePort(host),
+    key === undefined ? undefined : addCredentials(qmp, paths, vmid, ['server']),
+    qmp.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] }),
+    key === undefined ? undefined : qmp.execute('migrate-set-parameters', { 'tls-creds': credentials }),
+  ]);
+  await qmp.execute('migrate-incoming', { uri: `tcp:${host.includes(':') ? `[${host}]` : host}:${port}` });
+  const disks = volumes.filter(isWritten);
+  const own = { host, port, ...(key === undefined ? {} : { key }) };
+  if (disks.length === 0) return own;
+  const diskPort = await freePort(host, [port]);
+  await qmp.execute('nbd-server-start', {
+    addr: { type: 'inet', data: { host, port: String(diskPort) } },
+    ...(key === undefined ? {} : { 'tls-creds': credentials }),
+  });
+  for (const disk of disks) {
+    await qmp.execute('block-export-add', {
+      ...{ type: 'nbd', id: `arrival-${disk.key}`, name: disk.key, writable: true },
+      'node-name': await rootNode(qmp, disk.key),
+    });
+  }
+  return { ...own, diskPort };
+}
+
+async function receiveStopped({ services, vmid, offer, origin, file, task }: ArrivingGuest): Promise<void> {
+  const images = offer.volumes.filter((one) => !one.generated && !one.isReplica && !one.stream);
+  if (images.length > 0) {
+    const volids = new Map(
+      images.map(({ key }) => [key, parseDrive(key, file.properties[key] ?? '').file] as const),
+    );
+    await receiveImages(services, vmid, volids, offer.encrypted, addressFor(services, offer.network), task);
+  }
+  await takeOver(services, 'qemu', origin, file, task.user, task.signal);
+  task.keep();
+  if (offer.replication) await forgetReplica(services.paths, offer.replication.job);
+}

@@ -1,0 +1,92 @@
+/**
+ * Disks of which the new node has a copy by replication: only what has been written since the last run is sent, once while the guest runs, and what
+ * is left while it stands still. QEMU's bitmap of the replication job goes on meanwhile, so that the copy can be mended when the migration fails.
+ */
+
+import {
+  closeTargets,
+  type Mirror,
+  untilJobs,
+  type WatchOptions,
+} from '../../guests/qemu/copy/block-jobs.ts';
+import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
+import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
+
+/** A disk whose difference is being sent. */
+export interface Difference {
+  /** Of the disk's image. */
+  readonly node: string;
+  readonly copy: Mirror;
+}
+
+const bitmap = 'ryokan-departure';
+const granularity = 64 * 1024;
+
+interface BlockNodeInfo {
+  readonly 'node-name': string;
+  readonly 'dirty-bitmaps'?: readonly { readonly name?: string; readonly recording: boolean }[];
+}
+
+/** Prefix of the bitmaps of a replication job: see guests/qemu/point-in-time/dirty-bitmaps.ts. */
+export const replicationBitmap = (job: string, moment = ''): string => `ryokan:replication-${job}:${moment}`;
+
+/** Opens the other node's copy. Undefined: QEMU does not know what has changed, so that all of the disk has to be sent. */
+export async function beginDifference(
+  qmp: QmpClient,
+  key: string,
+  job: string,
+  target: JsonObject,
+  copy: Mirror,
+): Promise<Difference | undefined> {
+  const { name: node } = await imageNode(qmp, key);
+  const nodes = await qmp.execute<BlockNodeInfo[]>('query-named-block-nodes', { flat: true });
+  const known = nodes.find((one) => one['node-name'] === node)?.['dirty-bitmaps'] ?? [];
+  const last = known.find(
+    ({ name, recording }) => recording && name?.startsWith(replicationBitmap(job)),
+  )?.name;
+  if (last === undefined) return undefined;
+  if (known.some(({ name }) => name === bitmap))
+    await qmp.execute('block-dirty-bitmap-remove', { node, name: bitmap });
+  await qmp.execute('block-dirty-bitmap-add', { node, name: bitmap, granularity });
+  await qmp.execute('block-dirty-bitmap-merge', { node, target: bitmap, bitmaps: [last] });
+  await qmp.execute('blockdev-add', target);
+  return { node, copy };
+}
+
+/** Sends what has changed since the last call. */
+export async function sendDifferences(
+  qmp: QmpClient,
+  differences: readonly Difference[],
+  speed: number | undefined,
+  options: Pick<WatchOptions, 'signal' | 'mustWait'>,
+): Promise<void> {
+  for (const { node, copy } of differences)
+    await qmp.execute('blockdev-backup', {
+      ...{ 'job-id': copy.job, device: node, target: copy.nodes[0], sync: 'incremental', bitmap },
+      ...{ 'auto-dismiss': false, speed },
+    });
+  const copies = differences.map(({ copy }) => copy);
+  await untilJobs(qmp, copies, ['concluded'], options);
+  for (const { job } of copies) await qmp.execute('job-dismiss', { id: job });
+}
+
+export async function endDifferences(qmp: QmpClient, differences: readonly Difference[]): Promise<void> {
+  await closeTargets(
+    qmp,
+    differences.map(({ copy }) => copy),
+    true,
+  );
+}
+
+/** The copies change places: what the guest writes here from now on is for the node that it comes from. */
+export async function trackFromHere(
+  qmp: QmpClient,
+  keys: readonly string[],
+  { job, moment }: { readonly job: string; readonly moment: string },
+): Promise<void> {
+  for (const key of keys) {
+    const { name: node } = await imageNode(qmp, key);
+    const name = replicationBitmap(job, moment);
+    await qmp.execute('block-dirty-bitmap-add', { node, name, granularity });
+  }
+}

@@ -1,0 +1,39 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { listenHeld } from './backpressure-socket.ts';
+
+it('hands bytes on in both directions, and none while there is no room', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-held-'));
+  const [outside, inside] = [join(folder, 'outside'), join(folder, 'inside')];
+  const received: string[] = [];
+  const echo = createServer((socket) => {
+    socket.on('data', (bytes) => {
+      received.push(String(bytes));
+      socket.write(bytes);
+    });
+  }).listen(inside);
+  let isFull = false;
+  const stop = new AbortController();
+  const held = await listenHeld(outside, inside, async () => isFull, stop.signal);
+  try {
+    const free = connect(outside);
+    free.write('one');
+    expect(String((await once(free, 'data'))[0])).toBe('one');
+    free.destroy();
+    isFull = true;
+    const waiting = connect(outside);
+    waiting.write('two');
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    expect(received).toEqual(['one']);
+    stop.abort();
+    await once(waiting, 'close');
+  } finally {
+    held.close();
+    echo.close();
+    rmSync(folder, { recursive: true });
+  }
+});

@@ -1,0 +1,148 @@
+/** Another cluster, as a guest of this one sees it on its way there: calls of its API, and sockets behind it. */
+import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import WebSocket, { createWebSocketStream } from 'ws';
+import { vouchedFingerprint } from '../../cluster/join-client.ts';
+import { askNode } from '../../cluster/rpc/node-request.ts';
+import { isReachable, type Reach, reachOptions } from '../../host/net/egress-policy.ts';
+import { type NodeAddress, NodeAgent } from '../../host/net/peer-https-agent.ts';
+
+const defaultPort = 8006;
+const connectTimeout = 10_000;
+const callTimeout = 60_000;
+/** Gateways take no longer messages (bytes). */
+const longestMessage = 64 * 1024;
+
+export interface EndpointOptions {
+  readonly host: string;
+  readonly port: number;
+  /** `USER@REALM!ID=SECRET` */
+  readonly token: string;
+  readonly fingerprint: string | undefined;
+}
+
+/** Reads `host=…,apitoken=…`: the token itself has equals signs. Throws 'parameter'. */
+export function parseEndpoint(text: string): EndpointOptions {
+  const values = new Map(
+    text.split(',').map((part) => {
+      const at = part.indexOf('=');
+      return [part.slice(0, at), part.slice(at + 1)] as const;
+    }),
+  );
+  const host = values.get('host');
+  const token = values.get('apitoken')?.replace(/^PVEAPIToken[= ]/, '');
+  if (!host || !token || !/^[^!=]+![^!=]+=.+$/.test(token))
+    throw new RyokanError(
+      'parameter',
+      msg(
+        'remote.endpoint',
+      )`target-endpoint needs a host and an API token: host=ADDRESS,apitoken=PVEAPIToken=USER@REALM!ID=SECRET`,
+    );
+  const port = Number(values.get('port') ?? defaultPort);
+  return { host, port, token, fingerprint: values.get('fingerprint') };
+}
+
+export class RemoteCluster {
+  private constructor(
+    private readonly node: NodeAddress,
+    private readonly token: string,
+  ) {}
+
+  /** Rejects with 'forbidden' when the caller may not make this node connect there. */
+  static async open(
+    { host, port, token, fingerprint }: EndpointOptions,
+    reach: Reach,
+  ): Promise<RemoteCluster> {
+    const address = await addressOf(host, reach);
+    const known = fingerprint ?? (await vouchedFingerprint(host, port));
+    return new RemoteCluster({ address, port, fingerprint: known }, token);
+  }
+
+  async call<T>(
+    method: 'GET' | 'POST',
+    path: string,
+    params: Readonly<Record<string, string>> = {},
+  ): Promise<T> {
+    const query = new URLSearchParams(params).toString();
+    const isPost = method === 'POST';
+    const { status, reason, body } = await askNode(this.node, {
+      method,
+      url: `/api2/json${path}${isPost || query === '' ? '' : `?${query}`}`,
+      headers: {
+        ...this.headers,
+        ...(isPost ? { 'Content-Type': 'application/x-www-form-urlencoded' } : {}),
+      },
+      body: isPost ? Buffer.from(query) : undefined,
+      timeout: callTimeout,
+    });
+    if (status === 200) return (JSON.parse(body.toString('utf8')) as { data: T }).data;
+    throw new RyokanError(
+      'failed',
+      msg('remote.refused')`The other cluster has refused: ${reasonOf(body) ?? reason}`,
+    );
+  }
+
+  /** The bytes of a socket there. */
+  async connect(path: string, params: Readonly<Record<string, string>>): Promise<Duplex> {
+    const { address, port } = this.node;
+    const host = isIP(address) === 6 ? `[${address}]` : address;
+    const url = `wss://${host}:${port}/api2/json${path}?${new URLSearchParams(params)}`;
+    const socket = new WebSocket(url, 'binary', {
+      agent: new NodeAgent(this.node, { connectTimeout }),
+      headers: this.headers,
+      perMessageDeflate: false,
+    });
+    await new Promise<void>((resolve, reject) => {
+      socket.once('open', resolve);
+      socket.once('error', (cause) =>
+        reject(
+          new RyokanError('failed', msg('remote.noTunnel')`The tunnel could not be opened: ${cause.message}`),
+        ),
+      );
+    });
+    const stream = createWebSocketStream(socket);
+    // Its end is noticed by those who read and write.
+    stream.on('error', () => {});
+    return stream;
+  }
+
+  private get headers() {
+    return { Authorization: `PVEAPIToken=${this.token}` };
+  }
+}
+
+/** Writes in pieces that gateways take; resolves when the connection wants more. */
+export async function writeInPieces(stream: Duplex, bytes: Buffer): Promise<void> {
+  for (let at = 0; at < bytes.length; at += longestMessage)
+    await new Promise<void>((resolve, reject) => {
+      if (stream.destroyed) return reject(new Error('the tunnel was closed'));
+      stream.write(bytes.subarray(at, at + longestMessage), (error) => (error ? reject(error) : resolve()));
+    });
+}
+
+async function addressOf(host: string, reach: Reach): Promise<string> {
+  reachOptions(host, reach);
+  if (isIP(host) !== 0) return host;
+  const found = (await lookup(host, { all: true })).find(({ address }) => isReachable(address, reach));
+  if (found) return found.address;
+  throw new RyokanError(
+    'forbidden',
+    msg('remote.outOfReach')`You are not allowed to connect this node to '${host}'`,
+  );
+}
+
+function reasonOf(body: Buffer): string | undefined {
+  try {
+    const { message, errors } = JSON.parse(body.toString('utf8')) as {
+      readonly message?: string;
+      readonly errors?: Readonly<Record<string, string>>;
+    };
+    const details = Object.entries(errors ?? {}).map(([key, text]) => `${key}: ${text}`);
+    return [message?.trim(), ...details].filter(Boolean).join(' ') || undefined;
+  } catch {
+    return undefined;
+  }
+}

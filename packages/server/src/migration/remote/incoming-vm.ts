@@ -1,0 +1,143 @@
+/**
+ * A VM that arrives from another cluster while it runs there. Its QEMU waits here for disks and memory; the other side says when it may go on.
+ */
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import type { Server } from 'node:net';
+import { join } from 'node:path';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { startGuest } from '../../guests/qemu/lifecycle/start.ts';
+import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import { untilStatus } from '../../guests/qemu/qmp/migration-job.ts';
+import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import type { MustWait } from '../../host/process/pause-when-full.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { listenHeld } from './backpressure-socket.ts';
+
+export type Params = Readonly<Record<string, unknown>>;
+
+/** Sockets of the waiting QEMU, by the names under which Proxmox VE expects them. */
+export const arrivalSockets = (paths: DataPaths, vmid: number) => ({
+  memory: { name: `/run/qemu-server/${vmid}.migrate`, path: join(paths.qemuRun, `${vmid}.arrive`) },
+  disks: { name: `/run/qemu-server/${vmid}_nbd.migrate`, path: join(paths.qemuRun, `${vmid}.arrive-nbd`) },
+});
+
+const objectIn = (params: Params, key: string): Params => {
+  const value = params[key];
+  return typeof value === 'object' && value !== null ? (value as Params) : {};
+};
+
+/** The other side's decision, which the waiting QEMU needs. */
+class Decision {
+  readonly made: Promise<boolean>;
+  make: (goesOn: boolean) => void = () => {};
+
+  constructor() {
+    this.made = new Promise((resolve) => {
+      this.make = resolve;
+    });
+  }
+}
+
+export class ArrivingVm {
+  private readonly sockets: ReturnType<typeof arrivalSockets>;
+  /** Where QEMU itself waits for the disks. */
+  private readonly diskSocket: string;
+  private readonly end = new AbortController();
+  private readonly decision = new Decision();
+  private arrived: Promise<unknown> | undefined;
+  private started: Promise<void> | undefined;
+  private qmp: QmpClient | undefined;
+  private server: Server | undefined;
+
+  constructor(
+    private readonly services: GuestServices,
+    private readonly vmid: number,
+    /** Whether the storages of its disks have no room for more. */
+    private readonly mustWait: MustWait,
+    private readonly task: TaskContext,
+  ) {
+    this.sockets = arrivalSockets(services.paths, vmid);
+    this.diskSocket = `${this.sockets.disks.path}-qemu`;
+  }
+
+  /** Resolves when QEMU waits. `params` are those of the command `start`. */
+  async start(params: Params): Promise<Params> {
+    const { services, vmid, task, sockets } = this;
+    const { forcemachine, forcecpu, 'nets-host-mtu': mtus } = objectIn(params, 'start_params');
+    const keys = Object.keys(objectIn(objectIn(params, 'migrate_opts'), 'nbd'));
+    const known = { runningmachine: forcemachine, runningcpu: forcecpu, 'running-nets-host-mtu': mtus };
+    const texts = Object.entries(known).flatMap(([key, value]) =>
+      typeof value === 'string' ? [[key, value] as const] : [],
+    );
+    const hardware = { ...savedHardware(Object.fromEntries(texts)), incoming: true };
+    const signal = AbortSignal.any([task.signal, this.end.signal]);
+    let listens = () => {};
+    const listening = new Promise<void>((resolve) => {
+      listens = resolve;
+    });
+    const receive = async (qmp: QmpClient): Promise<boolean> => {
+      this.qmp = qmp;
+      await this.listen(qmp, keys);
+      this.arrived = untilStatus(qmp, 'completed', { signal });
+      listens();
+      await this.arrived;
+      const ended = once(signal, 'abort').then(() => signal.throwIfAborted());
+      return (await Promise.race([this.decision.made, ended])) === true;
+    };
+    const options = { skiplock: true, arrival: { hardware, receive } };
+    this.started = startGuest(services, vmid, options, { ...task, signal });
+    this.started.catch(() => {});
+    await Promise.race([listening, this.started]);
+    const drives = keys.map((key) => [
+      key,
+      { nbd_uri: `nbd:unix:${sockets.disks.name}:exportname=${exportName(key)}` },
+    ]);
+    return {
+      migrate: {
+        ...{ proto: 'unix', addr: sockets.memory.name },
+        unix_sockets: keys.length > 0 ? [sockets.disks.name] : [],
+      },
+      drives: Object.fromEntries(drives),
+    };
+  }
+
+  private async listen(qmp: QmpClient, keys: readonly string[]): Promise<void> {
+    const { memory, disks } = this.sockets;
+    await qmp.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] });
+    await qmp.execute('migrate-incoming', { uri: `unix:${memory.path}` });
+    if (keys.length === 0) return;
+    await qmp.execute('nbd-server-start', { addr: { type: 'unix', data: { path: this.diskSocket } } });
+    this.server = await listenHeld(disks.path, this.diskSocket, this.mustWait, this.end.signal);
+    for (const key of keys)
+      await qmp.execute('block-export-add', {
+        ...{ type: 'nbd', id: `arrival-${key}`, name: exportName(key), writable: true },
+        'node-name': await rootNode(qmp, key),
+      });
+  }
+
+  /** Nobody writes to the disks from outside any more: the memory is here. */
+  async closeDisks(): Promise<void> {
+    await this.arrived;
+    await this.qmp?.execute('nbd-server-stop');
+  }
+
+  /** Resolves when the VM goes on here, or stays paused as it was. */
+  async settle(goesOn: boolean): Promise<void> {
+    this.decision.make(goesOn);
+    await this.started;
+  }
+
+  /** What still waits gives up. */
+  async close(): Promise<void> {
+    this.end.abort();
+    await this.started?.catch(() => {});
+    this.server?.close();
+    for (const path of [this.sockets.memory.path, this.sockets.disks.path, this.diskSocket])
+      rmSync(path, { force: true });
+  }
+}
+
+const exportName = (key: string): string => `drive-${key}`;

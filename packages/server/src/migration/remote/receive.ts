@@ -1,0 +1,285 @@
+/** The tunnel through which a guest of another cluster arrives. Until its last command everything in it can be taken back. */
+import { once } from 'node:events';
+import { existsSync, rmSync } from 'node:fs';
+import { createServer, type Server, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import {
+  type ConfigProperties,
+  newConfigFile,
+  parseConfigFile,
+} from '../../guests/core/config/config-file.ts';
+import { formatSize } from '../../guests/core/config/disk-size.ts';
+import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { changeFile, readGuest, unlocked, writeGuest } from '../../guests/core/guest-store.ts';
+import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import { guestFirewall } from '../../network/firewall/documents.ts';
+import type { VolumeFormat } from '../../storage/driver.ts';
+import { type StreamFormat, streamFormats } from '../../storage/streams/format.ts';
+import { receiveFormats, receiveVolume } from '../../storage/streams/volume-streams.ts';
+import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import { mustWaitFor } from '../../storage/waiting-for-space.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { withTimeLimit } from '../../util/timeout.ts';
+import { answerCommands } from './commands.ts';
+import { ArrivingVm, arrivalSockets, type Params } from './incoming-vm.ts';
+
+export interface TunnelRights {
+  /** May the caller put volumes there? Throws 'forbidden'. */
+  demandStorage(storage: string): void;
+  /** May the caller make a guest like this? Throws 'forbidden'. */
+  demandConfig(properties: ConfigProperties): void;
+  /** A ticket for a socket of the tunnel. */
+  ticketFor(socket: string): string;
+}
+
+/** How long the other cluster may take to connect (ms): it does so as soon as it has its ticket. */
+const patience = 60_000;
+/** Version of the protocol, and how many versions before it are understood. */
+const version = { api: 2, age: 0 };
+
+export const tunnelSocket = (paths: DataPaths, vmid: number): string =>
+  join(paths.qemuRun, `${vmid}.mtunnel`);
+const importSocket = (paths: DataPaths, vmid: number): string => join(paths.qemuRun, `${vmid}.storage`);
+
+/** The socket to which a ticket for this name leads; undefined: none of a tunnel. */
+export function socketBehind(paths: DataPaths, vmid: number, name: string): string | undefined {
+  if (name === tunnelSocket(paths, vmid) || name === importSocket(paths, vmid)) return name;
+  return Object.values(arrivalSockets(paths, vmid)).find((one) => one.name === name)?.path;
+}
+
+export async function untilTunnelListens(paths: DataPaths, vmid: number, tries = 500): Promise<void> {
+  for (let left = tries; left > 0 && !existsSync(tunnelSocket(paths, vmid)); left--)
+    await new Promise((resolve) => setTimeout(resolve, 20));
+}
+
+/** The VMID is reserved by a locked, empty configuration. */
+export async function receiveFromCluster(
+  services: GuestServices,
+  kind: GuestKind,
+  vmid: number,
+  rights: TunnelRights,
+  task: TaskContext,
+): Promise<void> {
+  const server = await listen(tunnelSocket(services.paths, vmid));
+  try {
+    const connection = await firstConnection(server, withTimeLimit(task.signal, patience));
+    const tunnel = new ArrivalTunnel(services, kind, vmid, rights, task);
+    const abort = () => connection.destroy();
+    task.signal.addEventListener('abort', abort);
+    try {
+      await answerCommands(connection, (command, params) => tunnel.handle(command, params));
+    } finally {
+      task.signal.removeEventListener('abort', abort);
+      await tunnel.close();
+    }
+    task.signal.throwIfAborted();
+    if (!tunnel.hasArrived)
+      throw new RyokanError('failed', msg('remote.incomplete')`The guest was not received completely`);
+    task.keep();
+  } finally {
+    server.close();
+    rmSync(tunnelSocket(services.paths, vmid), { force: true });
+  }
+}
+
+async function listen(path: string): Promise<Server> {
+  rmSync(path, { force: true });
+  const server = createServer();
+  server.listen(path);
+  await once(server, 'listening');
+  return server;
+}
+
+async function firstConnection(server: Server, signal: AbortSignal): Promise<Socket> {
+  const [connection] = (await once(server, 'connection', { signal })) as [Socket];
+  connection.on('error', () => {});
+  return connection;
+}
+
+interface Import {
+  readonly server: Server;
+  volid?: string;
+  problem?: string;
+}
+
+class ArrivalTunnel {
+  hasArrived = false;
+  private isOver = false;
+  private isSettled = false;
+  private import: Import | undefined;
+  /** Of a virtual machine that comes while it runs. */
+  private vm: ArrivingVm | undefined;
+  private readonly volumes = new Set<string>();
+
+  constructor(
+    private readonly services: GuestServices,
+    private readonly kind: GuestKind,
+    private readonly vmid: number,
+    private readonly rights: TunnelRights,
+    private readonly task: TaskContext,
+  ) {}
+
+  async close(): Promise<void> {
+    await this.vm?.close();
+    this.import?.server.close();
+    rmSync(importSocket(this.services.paths, this.vmid), { force: true });
+  }
+
+  async handle(command: string, params: Params): Promise<Params> {
+    if (this.isOver) throw new Error(`tunnel is in exit-mode, processing '${command}' cmd not possible`);
+    const text = (name: string) => {
+      const value = params[name];
+      if (typeof value === 'string') return value;
+      throw new Error(`failed to handle '${command}' command - '${name}' is missing`);
+    };
+    switch (command) {
+      case 'version':
+        return version;
+      case 'bwlimit':
+        return typeof params.bwlimit === 'number' ? { bwlimit: params.bwlimit } : {};
+      case 'disk-import':
+        return this.beginImport(text('storage'), text('format') as VolumeFormat, text('export_formats'));
+      case 'query-disk-import':
+        return this.importState();
+      case 'ticket': {
+        const path = text('path');
+        const isOpen = path === importSocket(this.services.paths, this.vmid) ? this.import : this.vm;
+        if (!isOpen || !socketBehind(this.services.paths, this.vmid, path))
+          throw new Error(`Not allowed to generate ticket for unknown socket '${path}'`);
+        return { ticket: this.rights.ticketFor(path) };
+      }
+      case 'config':
+        return this.takeConfig(text('conf'), params['firewall-config']);
+      case 'disk':
+        return this.placeDisk(text('storage'), text('format') as VolumeFormat, params.drive);
+      case 'nbdstop':
+        await this.vm?.closeDisks();
+        return {};
+      case 'resume':
+        await this.settle(true);
+        return {};
+      case 'fstrim':
+        return {};
+      case 'stop':
+        await this.vm?.close();
+        return {};
+      case 'unlock':
+        // Whoever has not said 'resume' has sent a paused one.
+        await this.settle(false);
+        await changeFile(this.services, this.vmid, this.task.user, unlocked);
+        this.hasArrived = true;
+        return {};
+      case 'start':
+        if (this.kind.type === 'qemu') {
+          const storages = [...this.volumes].map((volid) => parseVolumeId(volid).storage);
+          const mustWait = mustWaitFor(this.services.storage, storages);
+          this.vm = new ArrivingVm(this.services, this.vmid, mustWait, this.task);
+          return this.vm.start(params);
+        }
+        await startContainer(this.services, this.vmid, { skiplock: true }, this.task);
+        return {};
+      case 'quit':
+        this.isOver = true;
+        if (params.cleanup && !this.isSettled) this.hasArrived = false;
+        return {};
+      default:
+    }
+    throw new Error(`unknown command '${command}' given`);
+  }
+
+  /** From here on the other cluster has given the VM up. */
+  private async settle(goesOn: boolean): Promise<void> {
+    if (!this.vm || this.isSettled) return;
+    await this.vm.settle(goesOn);
+    this.task.keep();
+    this.isSettled = true;
+    this.hasArrived = true;
+  }
+
+  /** An empty disk for the contents of one that is in use. `drive`: its options, as Proxmox VE has them in memory. */
+  private async placeDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<Params> {
+    const { services, kind, vmid, task } = this;
+    this.demandPlace(storage);
+    const { size, file: _file, interface: _bus, index: _index, ...options } = drive as Params;
+    const { capabilities } = await services.storage.driver(storage);
+    const volume = kind.copyFormat({ key: 'disk', format }, capabilities, undefined);
+    if (!volume || typeof size !== 'number') throw new Error(`storage '${storage}' cannot take the disk`);
+    const volid = await services.storage.allocate(storage, {
+      ...{ vmid, format: volume, size },
+      onStaged: (path) => task.undo(stagedFileUndo, { path }),
+      onPlaced: (made) => task.undo('volume.remove', { volid: made }),
+    });
+    task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
+    this.volumes.add(volid);
+    const texts = Object.entries(options).map(([key, value]) => `${key}=${String(value)}`);
+    return { volid, drivestr: [volid, ...texts, `size=${formatSize(size)}`].join(',') };
+  }
+
+  private demandPlace(storage: string): void {
+    this.rights.demandStorage(storage);
+    this.services.storage.demandContent(storage, this.kind.content);
+  }
+
+  private async beginImport(storage: string, format: VolumeFormat, offered: string): Promise<Params> {
+    if (this.import) throw new Error('disk import already running');
+    const { services, kind, vmid, task } = this;
+    this.demandPlace(storage);
+    const { capabilities } = await services.storage.driver(storage);
+    const volume = kind.copyFormat({ key: 'disk', format }, capabilities, undefined);
+    if (!volume) throw new Error(`storage '${storage}' does not support a format that the guest can use`);
+    const known = await receiveFormats(services, storage, volume);
+    const stream = splitList(offered).find((one): one is StreamFormat =>
+      streamFormats.some((own) => own === one && known.includes(own)),
+    );
+    if (!stream) throw new Error(`no common export format for storage '${storage}': ${offered}`);
+    const socket = importSocket(services.paths, vmid);
+    const server = await listen(socket);
+    const state: Import = { server };
+    this.import = state;
+    const receive = async () => {
+      const connection = await firstConnection(server, task.signal);
+      const request = { storage, format: stream, volume, vmid };
+      state.volid = await receiveVolume(services, request, connection, task);
+      task.log(msg('storage.volumeCreated')`created volume '${state.volid}'`);
+    };
+    receive().catch((error: unknown) => {
+      state.problem = messageOf(error);
+    });
+    return { socket, format: stream };
+  }
+
+  private importState(): Params {
+    if (!this.import) throw new Error('no disk import running');
+    const { volid, problem, server } = this.import;
+    if (volid === undefined && problem === undefined) return { status: 'pending' };
+    server.close();
+    this.import = undefined;
+    if (volid === undefined) return { status: 'error', msg: problem };
+    this.volumes.add(volid);
+    return { status: 'complete', volid };
+  }
+
+  private async takeConfig(text: string, firewall: unknown): Promise<Params> {
+    const { services, kind, vmid, task } = this;
+    const { properties } = parseConfigFile(text, `${vmid}.conf`);
+    const { lock: _lock, parent: _parent, digest: _digest, ...own } = properties;
+    for (const [key, value] of Object.entries(own)) {
+      const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, value) : undefined;
+      if (volid !== undefined && !this.volumes.has(volid))
+        throw new Error(`failed to handle 'config' command - '${key}': volume '${volid}' was not sent`);
+    }
+    this.rights.demandConfig(own);
+    const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
+    // By this lock the undo knows that the guest is not complete.
+    await writeGuest(services.store, guest, newConfigFile({ ...own, lock: 'create' }), task.user);
+    if (typeof firewall === 'string' && firewall !== '')
+      await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
+    return {};
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * A VM that moves to another cluster while it runs: its disks and its memory go to a QEMU that waits there, through sockets at both ends of the
+ * tunnel. The commands are those of Proxmox VE.
+ */
+import { once } from 'node:events';
+import { chownSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import type { Duplex } from 'node:stream';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import { guestAccount } from '../../guests/qemu/guest-account.ts';
+import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
+import { type RunningHardware, runningHardware } from '../../guests/qemu/saved-state/save.ts';
+import { type Destination, prepareSending, sendRunningGuest } from '../qemu/send-running.ts';
+import { endDeparted, settleDeparture } from '../source-cleanup.ts';
+import { type Sending, sendVolumes, storageFor } from './send-volumes.ts';
+
+/** Milliseconds that the VM may stand still at the end, as far as QEMU can tell beforehand. */
+const downtime = 100;
+
+/** What the other cluster has made of a disk. */
+interface PlacedDisk {
+  /** Its value in the configuration there. */
+  readonly drivestr: string;
+  readonly volid: string;
+}
+
+interface Waiting {
+  readonly migrate: { readonly addr: string };
+  readonly drives?: Readonly<Record<string, { readonly nbd_uri: string }>>;
+}
+
+export interface MovingVm {
+  readonly file: GuestConfigFile;
+  readonly disks: ReadonlyMap<string, PlacedDisk>;
+}
+
+/** Lets the other cluster make empty disks of the same sizes for those in use. Unused ones are sent as they are. */
+export async function placeDisks(sending: Sending, file: GuestConfigFile): Promise<MovingVm> {
+  const { services, kind, tunnel, options } = sending;
+  const inUse = kind.disksOf(file.properties);
+  const placed = await sendVolumes(
+    sending,
+    file,
+    inUse.map(({ key }) => key),
+  );
+  const disks = new Map<string, PlacedDisk>();
+  const properties: Record<string, string> = { ...placed.properties };
+  for (const { key, volid } of inUse) {
+    const { format, size } = await services.storage.info(volid);
+    const storage = storageFor(options, parseVolumeId(volid).storage);
+    const drive = { ...optionsOfDrive(properties[key] ?? ''), ...placeOfDrive(key), file: volid, size };
+    const disk = await tunnel.run<PlacedDisk>('disk', { format, storage, drive });
+    disks.set(key, disk);
+    properties[key] = disk.drivestr;
+  }
+  return { file: { ...placed, properties }, disks };
+}
+
+const optionsOfDrive = (text: string): Record<string, string> =>
+  Object.fromEntries(
+    text
+      .split(',')
+      .slice(1)
+      .map((part) => {
+        const at = part.indexOf('=');
+        return [part.slice(0, at), part.slice(at + 1)];
+      }),
+  );
+
+function placeOfDrive(key: string): { readonly interface: string; readonly index: number } {
+  const [, bus = key, index = '0'] = /^([a-z]+)(\d+)$/.exec(key) ?? [];
+  return { interface: bus, index: Number(index) };
+}
+
+/** Resolves when the VM runs there. Until then it is this node's, and goes on here when something fails. */
+export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: boolean): Promise<void> {
+  const { services, options, tunnel, task } = sending;
+  const { vmid, rateLimit } = options;
+  const waiting = await withQmp(services, vmid, async (qmp) => {
+    const hardware = await runningHardware(services, vmid, qmp);
+    return tunnel.run<Waiting>('start', startParams(hardware, disks));
+  });
+  const folder = services.paths.qemuRun;
+  const sockets = {
+    memory: join(folder, `${vmid}.away`),
+    disks: join(folder, `${vmid}.away-nbd`),
+  };
+  const exports = new Map(
+    Object.entries(waiting.drives ?? {}).map(([key, one]) => [key, exportOf(one.nbd_uri)]),
+  );
+  const ends = [await forward(sending, sockets.memory, waiting.migrate.addr)];
+  try {
+    const [first] = exports.values();
+    if (first) ends.push(await forward(sending, sockets.disks, first.socket));
+    const destination: Destination = {
+      uri: `unix:${sockets.memory}`,
+      disk: (key, name) => ({
+        ...{ driver: 'nbd', 'node-name': name, export: exports.get(key)?.name ?? key, discard: 'unmap' },
+        server: { type: 'unix', path: sockets.disks },
+      }),
+    };
+    await withQmp(services, vmid, async (qmp) => {
+      const sending = { rateLimit, downtime };
+      // The tunnel is encrypted.
+      await prepareSending(qmp, undefined, sending);
+      await sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);
+    });
+    if (disks.size > 0) await tunnel.run('nbdstop');
+    await letGoOn(sending, wasPaused);
+  } finally {
+    for (const end of ends) end();
+  }
+}
+
+function startParams(
+  { runningmachine, runningcpu, 'running-nets-host-mtu': mtus }: RunningHardware,
+  disks: ReadonlyMap<string, PlacedDisk>,
+) {
+  return {
+    start_params: {
+      ...{ statefile: 'unix', skiplock: 1, forcemachine: runningmachine, forcecpu: runningcpu },
+      ...(mtus === undefined ? {} : { 'nets-host-mtu': mtus }),
+    },
+    migrate_opts: { type: 'websocket', nbd_proto_version: 1, nbd: Object.fromEntries(disks) },
+  };
+}
+
+/** `nbd:unix:SOCKET:exportname=NAME` */
+function exportOf(uri: string): { readonly socket: string; readonly name: string } {
+  const [, socket, name] = /^nbd:unix:(.+):exportname=(.+)$/.exec(uri) ?? [];
+  if (socket === undefined || name === undefined) throw new Error(`unexpected address of a disk: ${uri}`);
+  return { socket, name };
+}
+
+/** A socket of this node for QEMU, whose connections end at a socket of the other cluster. Gives its end. */
+async function forward(
+  { cluster, socketPath, tunnel }: Sending,
+  path: string,
+  socket: string,
+): Promise<() => void> {
+  rmSync(path, { force: true });
+  const open = new Set<Duplex>();
+  const server = createServer((local) => {
+    local.on('error', () => {});
+    const connect = async () => {
+      const { ticket } = await tunnel.run<{ ticket: string }>('ticket', { path: socket });
+      const remote = await cluster.connect(socketPath, { ticket, socket });
+      open.add(remote);
+      // What QEMU has written last may still be on its way when it closes: the other side says when it has all.
+      local.pipe(remote, { end: false });
+      remote.pipe(local);
+      remote.on('close', () => local.destroy());
+    };
+    // QEMU notices that its connection is gone.
+    connect().catch(() => local.destroy());
+  });
+  server.listen(path);
+  await once(server, 'listening');
+  const { uid, gid } = guestAccount();
+  chownSync(path, uid, gid);
+  return () => {
+    server.close();
+    for (const remote of open) remote.destroy();
+    rmSync(path, { force: true });
+  };
+}
+
+/**
+ * All of the VM is there, and it stands still on both sides. Once the other side was told to let it go on, only its answer says whether it does:
+ * without one, the VM stays as it is here, since two copies of it would be worse than none.
+ */
+async function letGoOn({ services, options, tunnel, task }: Sending, wasPaused: boolean): Promise<void> {
+  const { vmid } = options;
+  task.keep();
+  try {
+    await tunnel.run(wasPaused ? 'unlock' : 'resume');
+  } catch (error) {
+    if (error instanceof RyokanError && error.code === 'failed') {
+      await settleDeparture(services, { vmid, paused: wasPaused ? 1 : 0 });
+      throw error;
+    }
+    throw new RyokanError(
+      'failed',
+      msg(
+        'remote.unconfirmed',
+      )`The target cluster did not confirm that the VM runs there: ${textOf(error)}. VM ${vmid} remains paused and locked. If it runs in the target cluster, stop it here. Otherwise, unlock and resume it`,
+      { cause: error },
+    );
+  }
+  await endDeparted(services, vmid, task);
+}

@@ -1,0 +1,133 @@
+/** What a guest that moves to another cluster takes along, and its volumes on their way. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { type GuestConfigFile, newConfigFile } from '../../guests/core/config/config-file.ts';
+import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
+import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { Reach } from '../../host/net/egress-policy.ts';
+import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import type { TunnelCommands } from './commands.ts';
+import { type EndpointOptions, type RemoteCluster, writeInPieces } from './endpoint.ts';
+
+export interface RemoteMigration {
+  readonly vmid: number;
+  readonly endpoint: EndpointOptions;
+  readonly reach: Reach;
+  readonly targetVmid: number;
+  /** Names there by names here; `*`: all others. Empty: the same names. */
+  readonly storages: ReadonlyMap<string, string>;
+  readonly bridges: ReadonlyMap<string, string>;
+  readonly remove: boolean;
+  /** A virtual machine may move while it runs. */
+  readonly online: boolean;
+  /** Seconds that a running container gets to shut down; undefined: it may not run. */
+  readonly restartWithin: number | undefined;
+  /** Bytes a second. */
+  readonly rateLimit: number | undefined;
+}
+
+export interface Sending {
+  readonly services: GuestServices;
+  readonly kind: GuestKind;
+  readonly options: RemoteMigration;
+  readonly cluster: RemoteCluster;
+  readonly socketPath: string;
+  readonly tunnel: TunnelCommands;
+  readonly task: TaskContext;
+}
+
+export function volumesOf(
+  kind: GuestKind,
+  { properties }: GuestConfigFile,
+): { key: string; volid: string }[] {
+  return Object.entries(properties).flatMap(([key, text]) => {
+    const volid =
+      kind.isVolumeKey(key) && !text.includes('media=cdrom') ? kind.volumeOf(key, text) : undefined;
+    return volid === undefined ? [] : [{ key, volid }];
+  });
+}
+
+/** The configuration without its lock, snapshots and what lies in its disc drives. */
+export function withoutDiscs(kind: GuestKind, file: GuestConfigFile): GuestConfigFile {
+  const own = Object.entries(file.properties).flatMap(([key, text]) => {
+    if (['lock', 'parent', 'vmstate'].includes(key)) return [];
+    const isDisc = kind.isVolumeKey(key) && text.includes('media=cdrom');
+    return [[key, isDisc ? 'none,media=cdrom' : text] as const];
+  });
+  return newConfigFile(Object.fromEntries(own));
+}
+
+/** Sends all volumes except those of the keys in `without`. Gives the configuration as the other cluster is to have it. */
+export async function sendVolumes(
+  sending: Sending,
+  file: GuestConfigFile,
+  without: readonly string[] = [],
+): Promise<GuestConfigFile> {
+  const { kind } = sending;
+  let placed = withoutDiscs(kind, file);
+  for (const { key, volid } of volumesOf(kind, file))
+    if (!without.includes(key)) placed = replaceVolume(kind, placed, volid, await sendOne(sending, volid));
+  return placed;
+}
+
+/** Where a volume of this storage goes. Throws 'parameter' when nobody has said so. */
+export function storageFor({ storages }: RemoteMigration, storage: string): string {
+  const target = storages.get(storage) ?? storages.get('*');
+  if (target !== undefined) return target;
+  throw new RyokanError(
+    'parameter',
+    msg('remote.noStorage')`target-storage has no entry for storage '${storage}'`,
+  );
+}
+
+async function sendOne(sending: Sending, volid: string): Promise<string> {
+  const { services, options, cluster, socketPath, tunnel, task } = sending;
+  const { storage, name } = parseVolumeId(volid);
+  const target = storageFor(options, storage);
+  const volume = await services.storage.info(volid);
+  const formats = (await sendFormats(services, volume)).filter(
+    (one) => one === 'raw+size' || one === 'tar+size',
+  );
+  const wish = {
+    ...{ volname: name.slice(name.lastIndexOf('/') + 1), format: volume.format, storage: target },
+    ...{ export_formats: formats.join(','), with_snapshots: 0, allow_rename: 1 },
+  };
+  const { socket } = await tunnel.run<{ socket: string }>('disk-import', wish);
+  const { ticket } = await tunnel.run<{ ticket: string }>('ticket', { path: socket });
+  const connection = await cluster.connect(socketPath, { ticket, socket });
+  const begin = performance.now();
+  let sent = 0;
+  const sink = async (bytes: Buffer) => {
+    await writeInPieces(connection, bytes);
+    sent += bytes.length;
+    const due =
+      options.rateLimit === undefined ? 0 : (sent / options.rateLimit) * 1000 - (performance.now() - begin);
+    if (due > 1) await sleep(due, undefined, { signal: task.signal });
+  };
+  try {
+    const [format = 'raw+size'] = formats;
+    await sendVolume(services, { volid, format }, sink, task);
+    for (;;) {
+      // The connection stays until all has been read at its end.
+      const state = await tunnel.run<{ status: string; volid?: string; msg?: string }>('query-disk-import');
+      if (state.status === 'complete' && state.volid !== undefined) {
+        task.log(msg('migration.copied')`copied '${volid}'`);
+        return state.volid;
+      }
+      if (state.status !== 'pending')
+        throw new RyokanError(
+          'failed',
+          msg(
+            'remote.importFailed',
+          )`'${volid}' could not be stored on the target cluster: ${state.msg ?? state.status}`,
+        );
+      await sleep(200, undefined, { signal: task.signal });
+    }
+  } finally {
+    connection.destroy();
+  }
+}

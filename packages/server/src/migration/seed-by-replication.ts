@@ -1,0 +1,61 @@
+/**
+ * Guests with snapshots on disks of their node, where the storage cannot send these as they are: such a guest migrates by way of a copy, which the
+ * new node gets first, as by a replication. The job for it is to be removed from the beginning. That happens when the guest is no longer locked: it
+ * has moved then, or the copy is good for nothing.
+ */
+import { changeSections } from '../config-store/documents/section-document.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { type GuestType, readGuest } from '../guests/core/guest-store.ts';
+import { lxcKind } from '../guests/lxc/kind.ts';
+import { isRunning } from '../guests/qemu/lifecycle/process.ts';
+import { type ReplicationJob, replicationCfg, replicationJobs } from '../replication/jobs.ts';
+import { updateForMigration } from '../replication/run.ts';
+import { sendFormats } from '../storage/streams/volume-streams.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { localVolumes } from '../transfer/local-volumes.ts';
+import { localTrees } from './lxc/plan.ts';
+
+export async function needsCopyFirst(
+  services: GuestServices,
+  type: GuestType,
+  vmid: number,
+): Promise<boolean> {
+  const { file } = readGuest(services.store, type, services.settings.node, vmid);
+  if (type === 'lxc') return localTrees(services, file).some(({ volid }) => lxcKind.inSnapshot(file, volid));
+  const disks = localVolumes(services, file).filter(
+    ({ kind, inSnapshot }) => inSnapshot && (kind === 'disk' || kind === 'unused'),
+  );
+  if (isRunning(services.paths, vmid)) return disks.length > 0;
+  for (const { volid } of disks) {
+    const formats = await sendFormats(services, await services.storage.info(volid), { withSnapshots: true });
+    if (formats.length === 0) return true;
+  }
+  return false;
+}
+
+/** The job, which is entered by the first `update`: the guest is locked by then. */
+export function copyFirst(
+  services: GuestServices,
+  { vmid, target }: { readonly vmid: number; readonly target: string },
+  task: TaskContext,
+): { readonly job: ReplicationJob; update(): Promise<void> } {
+  const { store, settings } = services;
+  const taken = new Set(replicationJobs(store).map(({ id }) => id));
+  let number = 0;
+  while (taken.has(`${vmid}-${number}`)) number++;
+  const id = `${vmid}-${number}`;
+  const job: ReplicationJob = {
+    ...{ id, vmid, target, source: settings.node, schedule: '*/15', rate: undefined },
+    ...{ isDisabled: true, removal: 'full', comment: undefined },
+  };
+  const lines = Object.entries({ target, source: settings.node, disable: '1', remove_job: 'full' });
+  return {
+    job,
+    async update() {
+      await changeSections(store, replicationCfg, { author: task.user }, (sections) =>
+        sections.some((one) => one.id === id) ? sections : [...sections, { type: 'local', id, lines }],
+      );
+      await updateForMigration(services, job, task);
+    },
+  };
+}

@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import { takeBack } from './revert.ts';
+
+const path = 'firewall/cluster.fw';
+const rules = (...lines: string[]) => ['[RULES]', '', ...lines, ''].join('\n');
+const before = rules('IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006');
+const after = rules('IN DROP', 'IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006');
+
+test('a document that nobody else has changed is as before, also when there was none', () => {
+  expect(takeBack(after, { path, before, after })).toBe(before);
+  expect(takeBack(after, { path, before: null, after })).toBeNull();
+});
+
+test.each([
+  [
+    'above',
+    rules('IN ACCEPT -p icmp', 'IN DROP', 'IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006'),
+  ],
+  [
+    'below',
+    rules('IN DROP', 'IN ACCEPT -p icmp', 'IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006'),
+  ],
+  [
+    'at the end',
+    rules('IN DROP', 'IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006', 'IN ACCEPT -p icmp'),
+  ],
+])("another rule %s stays, the change's own goes", (_where, current) => {
+  const text = takeBack(current, { path, before, after });
+  expect(text).toBe(current.replace('IN DROP\n', ''));
+});
+
+test('a line that somebody has changed again is not guessed', () => {
+  const current = after.replace('IN DROP', 'IN DROP -source 192.0.2.1');
+  expect(takeBack(current, { path, before, after })).toBeUndefined();
+});
+
+test('two changes leave a document, whichever is taken back first', () => {
+  const lines = Array.from({ length: 12 }, (_, i) => `IN ACCEPT -p tcp -dport ${i}`);
+  for (let [first, second] = [0, 11]; first < second; first++, second--) {
+    const one = lines.toSpliced(first, 0, 'IN DROP -source 192.0.2.1');
+    const both = one.toSpliced(second + 1, 0, 'IN DROP -source 192.0.2.2');
+    const changes = [
+      { path, before: rules(...lines), after: rules(...one) },
+      { path, before: rules(...one), after: rules(...both) },
+    ];
+    for (const order of [changes, changes.toReversed()]) {
+      const rest = order.reduce((text, change) => takeBack(text, change) ?? 'lost', rules(...both));
+      expect(rest).toBe(rules(...lines));
+    }
+  }
+});

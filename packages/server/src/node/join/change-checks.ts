@@ -1,0 +1,205 @@
+/** What is looked at before this node creates or leaves a cluster, or removes another node from it. */
+import { createServer } from 'node:net';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { etcdVersion } from '../../cluster/etcd/process.ts';
+import {
+  addressesOf,
+  allMembers,
+  clientPort,
+  type Members,
+  peerPort,
+  votersOf,
+} from '../../cluster/members-document.ts';
+import type { Self } from '../../cluster/membership.ts';
+import { isOwnAddress } from '../../cluster/pki/cluster-certificates.ts';
+import { quorumLoss } from '../../cluster/quorum.ts';
+import { askNode } from '../../cluster/rpc/node-request.ts';
+import { guestPrefix, parseGuestPath } from '../../guests/core/guest-store.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { errorCode } from '../../host/files.ts';
+import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
+import { reach } from './port-probe.ts';
+import {
+  type Check,
+  check,
+  checkClock,
+  checkDisk,
+  checkMember,
+  checkOwnName,
+  sentences,
+} from './preflight.ts';
+
+type Report = (result: Check) => void;
+type Parts = Pick<Services, 'membership' | 'settings' | 'paths' | 'store' | 'storage'>;
+
+/** Rejects with 'state' when one of the checks says that it cannot be done. */
+export function demandPossible(checks: readonly Check[]): void {
+  const failed = checks.filter(({ state }) => state === 'error').map(({ text }) => text);
+  if (failed.length > 0)
+    throw new RyokanError('state', msg('preflight.blocked')`Nothing was changed. ${sentences(failed)}`);
+}
+
+export async function checkFounding(
+  { membership, settings, paths }: Pick<Parts, 'membership' | 'settings' | 'paths'>,
+  self: Self,
+  report: Report,
+): Promise<void> {
+  report(await checkOwnName(settings.node));
+  // A member that an interrupted attempt has left gives way.
+  const ports = membership.runsEtcd ? [] : [clientPort, peerPort];
+  for (const address of addressesOf(self)) report(await checkLink(address, settings.listen, ports));
+  report(await checkEtcd());
+  report(await checkDisk(paths.root));
+  report(
+    check(
+      'ok',
+      msg(
+        'preflight.firstVote',
+      )`Votes: 1. With two further nodes, or one and a witness, the cluster tolerates the loss of any one`,
+    ),
+  );
+}
+
+/** An address by which the others are to reach this node: its API answers there, and etcd can. */
+export async function checkLink(address: string, listen: string, ports: readonly number[]): Promise<Check> {
+  if (!isOwnAddress(address))
+    return check('error', msg('preflight.foreignAddress')`Address: this machine does not have ${address}`);
+  if (!['0.0.0.0', '::', address].includes(listen))
+    return check(
+      'error',
+      msg(
+        'preflight.notListening',
+      )`Address: the API of this node answers at ${listen} only, so other nodes cannot reach it at ${address}. Restart it with '--listen 0.0.0.0'`,
+    );
+  for (const port of ports) {
+    const code = await bindError(address, port);
+    if (code === 'EADDRINUSE')
+      return check(
+        'error',
+        msg(
+          'preflight.portInUse',
+        )`Address: port ${port} of ${address} is in use, and the cluster needs it. Stop the program that uses it, which may be another etcd`,
+      );
+  }
+  return check('ok', msg('preflight.address')`Address: other nodes reach this one at ${address}`);
+}
+
+function bindError(host: string, port: number): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', (error) => resolve(errorCode(error)));
+    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(undefined)));
+  });
+}
+
+async function checkEtcd(): Promise<Check> {
+  try {
+    return check('ok', msg('preflight.etcd')`etcd: version ${await etcdVersion()}`);
+  } catch (error) {
+    if (error instanceof RyokanError && error.text) return check('error', error.text);
+    throw error;
+  }
+}
+
+/** `how`: the node leaves with its guests, or the others remove it and keep the configuration of its guests. */
+export async function checkDeparture(
+  parts: Parts,
+  { name, how }: { readonly name: string; readonly how: 'removed' | 'left' },
+  report: Report,
+): Promise<void> {
+  const { membership, settings, paths } = parts;
+  const { members } = membership;
+  if (!members) return;
+  const loss = quorumLoss(paths);
+  if (loss?.text) report(check('error', loss.text));
+  const voters = votersOf(members);
+  const rest = [...allMembers(members)].filter(([other]) => other !== name && other !== settings.node);
+  const answers = rest.map(async ([other, member]) => {
+    const reached = await checkMember(other, addressesOf(member), voters.includes(other));
+    // It learns of the change when it is back.
+    if (reached.state === 'error') return [check('warning', reached.text)];
+    return member.port === 0 ? [reached] : [reached, ...(await clockOf(member))];
+  });
+  for (const results of await Promise.all(answers)) for (const result of results) report(result);
+  if (how === 'removed') for (const result of await checkRemoved(parts, members, name)) report(result);
+  else for (const result of await checkGuestsThatLeave(parts)) report(result);
+  report(checkRemainingVotes(members, name));
+}
+
+/** By the header Date, which has whole seconds, of a question that needs no login. */
+async function clockOf(member: NodeAddress): Promise<Check[]> {
+  const sent = Date.now();
+  const url = `/api2/json/cluster/config/former?authority=${'0'.repeat(64)}`;
+  const answer = await askNode(member, { method: 'GET', url, timeout: 3000 }).catch(() => undefined);
+  const time = Date.parse(answer?.headers.date ?? '');
+  return Number.isNaN(time) ? [] : [checkClock(time, sent, Date.now(), 999)];
+}
+
+async function checkRemoved({ store }: Parts, members: Members, name: string): Promise<readonly Check[]> {
+  const node = members.nodes[name];
+  if (!node) return [];
+  const found: Check[] = [];
+  const times = await Promise.all(addressesOf(node).map((address) => reach(address, node.port, true)));
+  if (times.some((time) => time !== undefined))
+    found.push(
+      check(
+        'warning',
+        msg(
+          'preflight.stillOn',
+        )`Node: '${name}' is running. Its guests keep running there, and it can change nothing any more. To take it out together with its guests, run 'pvecm leave' on it instead`,
+      ),
+    );
+  const guests = store.list('vmlist/').filter(({ text }) => text.trim().endsWith(` ${name}`)).length;
+  if (guests > 0)
+    found.push(
+      check(
+        'warning',
+        msg(
+          'preflight.guestsStay',
+        )`Guests: the configuration of ${guests} guests of '${name}' stays in the cluster. Once the node is powered off, 'pvecm recover-guests ${name}' on another node takes over those on shared storages`,
+      ),
+    );
+  return found;
+}
+
+/** The cluster forgets the guests that leave, and may give their VMIDs to others. */
+async function checkGuestsThatLeave({ store, settings, storage }: Parts): Promise<readonly Check[]> {
+  const shared: string[] = [];
+  for (const { storage: id } of storage.configs()) if ((await storage.summary(id)).shared) shared.push(id);
+  const concerned = (['qemu', 'lxc'] as const)
+    .flatMap((type) => store.list(guestPrefix(type, settings.node)))
+    .filter(({ text }) => shared.some((id) => text.includes(`: ${id}:`)))
+    .flatMap(({ path }) => parseGuestPath(path)?.vmid ?? []);
+  if (concerned.length === 0) return [];
+  return [
+    check(
+      'warning',
+      msg(
+        'preflight.sharedDisks',
+      )`Guests: disks of ${concerned.join(', ')} are on shared storages, where the cluster can give their names to other guests. Move them to a local storage first`,
+    ),
+  ];
+}
+
+function checkRemainingVotes(members: Members, name: string): Check {
+  const { [name]: _gone, ...nodes } = members.nodes;
+  const { witness, ...rest } = members;
+  const next: Members = { ...rest, nodes, ...(witness && witness.name !== name ? { witness } : {}) };
+  const votes = votersOf(next).length;
+  if (Object.keys(nodes).length === 0)
+    return check('ok', msg('preflight.lastNode')`Votes: this is the last node, so the cluster ends`);
+  if (votes > 1)
+    return check(
+      'ok',
+      msg(
+        'preflight.votesAfter',
+      )`Votes: ${votes} afterwards, so the cluster tolerates the loss of ${(votes - 1) / 2}`,
+    );
+  return check(
+    'warning',
+    msg(
+      'preflight.oneVote',
+    )`Votes: 1 afterwards, that of '${votersOf(next)[0] ?? ''}', whose loss then stops all changes. Add a node, or a witness: 'pvecm qdevice setup' shows how`,
+  );
+}

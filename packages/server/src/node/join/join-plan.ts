@@ -1,0 +1,239 @@
+/**
+ * What has to change so that the configuration of a joining node fits into that of its cluster. Nothing is touched here: the
+ * plan is shown first, and `merged-documents.ts` then writes what it says.
+ */
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { adminUser } from '../../access/initialize.ts';
+import { type Group, parseUserConfig, type User, type UserConfig } from '../../access/user-config.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import { parseSections } from '../../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
+import type { StorageConfig } from '../../storage/driver.ts';
+import { parseStorageConfig } from '../../storage/storage-config.ts';
+
+export type Documents = Pick<ConfigStore, 'get' | 'list'>;
+
+/** Old names to new ones. */
+export interface Renames {
+  readonly vmids: ReadonlyMap<number, number>;
+  readonly storages: ReadonlyMap<string, string>;
+  readonly jobs: ReadonlyMap<string, string>;
+  readonly groups: ReadonlyMap<string, string>;
+  readonly roles: ReadonlyMap<string, string>;
+}
+
+export interface JoinPlan {
+  readonly renames: Renames;
+  /** What keeps the node from joining until somebody has changed it. */
+  readonly blockers: readonly Text[];
+  /** Conflicts, each with how it is going to be resolved. */
+  readonly conflicts: readonly Text[];
+  /** What else changes for those who use the node. */
+  readonly notes: readonly Text[];
+}
+
+export interface PlanParts {
+  readonly node: string;
+  readonly own: Documents;
+  readonly cluster: Documents;
+  readonly isRunning: (vmid: number) => boolean;
+}
+
+export function planJoin(parts: PlanParts): JoinPlan {
+  const { node, own, cluster } = parts;
+  const blockers: Text[] = [];
+  const conflicts: Text[] = [];
+  const notes: Text[] = [];
+  if (readMembers(cluster)?.witness?.name === node)
+    blockers.push(
+      msg(
+        'join.nameOfWitness',
+      )`The witness of the cluster has the name of this node, '${node}'. Remove the witness, or give this node another name`,
+    );
+  const users = usersOf(own);
+  const theirs = usersOf(cluster);
+  const renames: Renames = {
+    vmids: planGuests(parts, blockers, conflicts),
+    storages: planStorages(parts, conflicts),
+    jobs: planJobs(parts, conflicts),
+    groups: planGroups(node, users, theirs, conflicts),
+    roles: planRoles(node, users, theirs, conflicts),
+  };
+  planUsers(users, theirs, conflicts);
+  for (const id of users.pools.keys())
+    if (theirs.pools.has(id))
+      notes.push(msg('join.pool')`Pool '${id}' exists in both: the guests of both are merged into one pool`);
+  for (const [path] of users.acl)
+    if (!isWithinNode(path, parts) && !isDefaultAccess(users, path))
+      notes.push(
+        msg(
+          'join.broadAccess',
+        )`Permissions on '${path}' are not transferred, because they would apply to the whole cluster`,
+      );
+  if (own.get('firewall/cluster.fw'))
+    notes.push(msg('join.firewall')`The datacenter firewall of the cluster replaces that of this node`);
+  return { renames, blockers, conflicts, notes };
+}
+
+const usersOf = (store: Documents): UserConfig => parseUserConfig(store.get('user.cfg')?.text ?? '');
+
+/** Whether permissions on a path concern only what this node brings along. */
+export function isWithinNode(path: string, { node, own }: Pick<PlanParts, 'node' | 'own'>): boolean {
+  const [, kind = '', id = ''] = path.split('/');
+  if (kind === 'vms') return own.get(`vmlist/${id}`) !== undefined;
+  if (kind === 'nodes') return id === node;
+  return (kind === 'storage' || kind === 'pool') && id !== '' && id !== 'local';
+}
+
+/** Every node has this user from its first start; that it manages everything is no news. */
+function isDefaultAccess(users: UserConfig, path: string): boolean {
+  const entry = users.acl.get(path);
+  return path === '/' && entry?.groups.size === 0 && [...entry.users.keys()].every((id) => id === adminUser);
+}
+
+function planGuests({ node, own, cluster, isRunning }: PlanParts, blockers: Text[], conflicts: Text[]) {
+  const renames = new Map<number, number>();
+  const taken = new Set([...usedVmids(cluster as ConfigStore), ...usedVmids(own as ConfigStore)]);
+  for (const vmid of usedVmids(own as ConfigStore)) {
+    const there = guestOwner(cluster as ConfigStore, vmid);
+    if (!there || there.node === node) continue;
+    const name = nameOfGuest(own, vmid);
+    if (isRunning(vmid)) {
+      blockers.push(
+        msg(
+          'join.runningGuest',
+        )`VMID ${vmid} (${name}) is in use on node '${there.node}', and the guest on this node is running: shut it down, so that it can get another VMID`,
+      );
+      continue;
+    }
+    let free = 100;
+    while (taken.has(free)) free++;
+    taken.add(free);
+    renames.set(vmid, free);
+    conflicts.push(
+      msg(
+        'join.guest',
+      )`VMID ${vmid} (${name}) is in use on node '${there.node}': the guest on this node gets VMID ${free}`,
+    );
+  }
+  return renames;
+}
+
+function nameOfGuest(own: Documents, vmid: number): string {
+  const owner = guestOwner(own as ConfigStore, vmid);
+  const text = owner && own.get(guestPath(owner.type, owner.node, vmid))?.text;
+  return /^(?:name|hostname): (\S+)/m.exec(text ?? '')?.[1] ?? 'guest';
+}
+
+/** Properties that say how a storage is used, not where it is. */
+const usage = new Set([
+  ...['bwlimit', 'content', 'content-dirs', 'disable', 'format', 'maxfiles', 'nodes', 'preallocation'],
+  ...['prune-backups', 'shared', 'max-protected-backups', 'mkdir', 'create-base-path', 'create-subdirs'],
+]);
+
+function placeOf({ type, properties }: StorageConfig): string {
+  const place = Object.entries(properties).filter(([key]) => !usage.has(key));
+  return JSON.stringify([type, place.sort(([a], [b]) => (a < b ? -1 : 1))]);
+}
+
+function planStorages({ node, own, cluster }: PlanParts, conflicts: Text[]): Map<string, string> {
+  const theirs = new Map(storagesOf(cluster).map((one) => [one.storage, one]));
+  const mine = storagesOf(own);
+  const names = new Set([...theirs.keys(), ...mine.map(({ storage }) => storage)]);
+  const renames = new Map<string, string>();
+  for (const one of mine) {
+    const there = theirs.get(one.storage);
+    if (!there || placeOf(there) === placeOf(one)) continue;
+    const name = freeName(one.storage, node, names);
+    renames.set(one.storage, name);
+    conflicts.push(
+      msg(
+        'join.storage',
+      )`The cluster has a different storage '${one.storage}': that of this node is renamed to '${name}'`,
+    );
+  }
+  return renames;
+}
+
+export const storagesOf = (store: Documents): readonly StorageConfig[] =>
+  parseStorageConfig(store.get('storage.cfg')?.text ?? '').storages;
+
+function freeName(name: string, node: string, taken: Set<string>): string {
+  const base = `${name}-${node}`;
+  let free = base;
+  for (let number = 2; taken.has(free); number++) free = `${base}-${number}`;
+  taken.add(free);
+  return free;
+}
+
+function planJobs({ node, own, cluster }: PlanParts, conflicts: Text[]): Map<string, string> {
+  const jobs = (store: Documents) => parseSections(store.get('jobs.cfg')?.text ?? '');
+  const theirs = new Map(jobs(cluster).map((one) => [one.id, JSON.stringify(one)]));
+  const names = new Set([...theirs.keys(), ...jobs(own).map(({ id }) => id)]);
+  const renames = new Map<string, string>();
+  for (const job of jobs(own)) {
+    const there = theirs.get(job.id);
+    if (there === undefined || there === JSON.stringify(job)) continue;
+    const name = freeName(job.id, node, names);
+    renames.set(job.id, name);
+    conflicts.push(
+      msg('join.job')`The cluster has a different job '${job.id}': that of this node is renamed to '${name}'`,
+    );
+  }
+  return renames;
+}
+
+/** Members of a group here must not get the permissions of a group there that has the same name by chance. */
+function planGroups(node: string, users: UserConfig, theirs: UserConfig, conflicts: Text[]) {
+  const names = new Set([...theirs.groups.keys(), ...users.groups.keys()]);
+  const renames = new Map<string, string>();
+  for (const [id, group] of users.groups) {
+    // A node that comes back brings what it had from this cluster.
+    const there = theirs.groups.get(id);
+    if (!there || sameGroup(group, there)) continue;
+    const name = freeName(id, node, names);
+    renames.set(id, name);
+    conflicts.push(
+      msg('join.group')`Group '${id}' exists in both: that of this node is renamed to '${name}'`,
+    );
+  }
+  return renames;
+}
+
+const sameGroup = (one: Group, other: Group): boolean =>
+  [...one.users].sort().join() === [...other.users].sort().join();
+
+function planRoles(node: string, users: UserConfig, theirs: UserConfig, conflicts: Text[]) {
+  const names = new Set([...theirs.roles.keys(), ...users.roles.keys()]);
+  const renames = new Map<string, string>();
+  const text = (privileges: ReadonlySet<string> | undefined) => [...(privileges ?? [])].sort().join();
+  for (const [id, privileges] of users.roles) {
+    if (!theirs.roles.has(id) || text(theirs.roles.get(id)) === text(privileges)) continue;
+    const name = freeName(id, node, names);
+    renames.set(id, name);
+    conflicts.push(
+      msg(
+        'join.role',
+      )`Role '${id}' has different privileges in the cluster: that of this node is renamed to '${name}'`,
+    );
+  }
+  return renames;
+}
+
+function planUsers(users: UserConfig, theirs: UserConfig, conflicts: Text[]): void {
+  for (const [id, user] of users.users) {
+    // Users of other realms are the same people everywhere.
+    if (!id.endsWith('@pve') || id === adminUser || !theirs.users.has(id)) continue;
+    if (sameUser(user, theirs.users.get(id))) continue;
+    conflicts.push(
+      msg(
+        'join.user',
+      )`User '${id}' exists in both: the cluster account is kept, with its password and permissions`,
+    );
+  }
+}
+
+const sameUser = (one: User, other: User | undefined): boolean =>
+  JSON.stringify({ ...one, tokens: [...one.tokens.keys()] }) ===
+  JSON.stringify({ ...other, tokens: [...(other?.tokens.keys() ?? [])] });

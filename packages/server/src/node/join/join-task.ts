@@ -1,0 +1,155 @@
+/**
+ * A node joins a cluster. Up to the moment in which the cluster's configuration takes the place of its own, everything can be
+ * taken back, and is when the task fails or the machine loses power; from then on the node is a member.
+ */
+import { rm } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { JoinClient, type JoinTarget, type Preview } from '../../cluster/join-client.ts';
+import { batchSize } from '../../cluster/member-changes.ts';
+import { addressesOf } from '../../cluster/members-document.ts';
+import type { Self } from '../../cluster/membership.ts';
+import { backUp } from '../../config-store/backups.ts';
+import { type ConfigStore, ConflictError, type Write } from '../../config-store/store.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { kindOf } from '../../guests/guest-kinds.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { textArg, type UndoTable } from '../../tasks/undo.ts';
+import { checkLink } from './change-checks.ts';
+import { type Documents, type JoinPlan, planJoin, type Renames } from './join-plan.ts';
+import { ownDocuments, sharedDocuments } from './merged-documents.ts';
+import { type Check, checkCluster, checkDisk, checkOwnName, checkVotes, sentences } from './preflight.ts';
+import { renameVolumes } from './rename-volumes.ts';
+
+const withdrawJoin = 'cluster.withdraw-join';
+
+export function joinUndos(undos: UndoTable, { membership }: Pick<Services, 'membership'>): void {
+  undos.onLocal(withdrawJoin, (args) =>
+    membership.withdraw(textArg(args, 'node'), {
+      ...{ address: textArg(args, 'address'), port: Number(args.port) },
+      fingerprint: textArg(args, 'fingerprint'),
+    }),
+  );
+}
+
+export interface JoinRequest {
+  readonly target: JoinTarget;
+  readonly self: Self;
+  /** Conflicts may be resolved as planned. */
+  readonly resolve: boolean;
+  readonly force: boolean;
+}
+
+/** Looks at everything that a join needs, and plans it; `report` gets each result as it comes. */
+export async function prepareJoin(
+  services: Pick<Services, 'store' | 'settings' | 'paths'>,
+  { target, self }: Pick<JoinRequest, 'target' | 'self'>,
+  report: (result: Check) => void,
+): Promise<{ client: JoinClient; plan: JoinPlan; preview: Preview }> {
+  const { store, settings, paths } = services;
+  const client = await JoinClient.open(target);
+  const place = { name: settings.node, addresses: addressesOf(self), port: self.port };
+  const { preview, members } = await checkCluster(client, place, report);
+  for (const address of addressesOf(self)) report(await checkLink(address, settings.listen, []));
+  report(await checkOwnName(settings.node));
+  report(await checkDisk(paths.root));
+  report(checkVotes(members, settings.node, false));
+  const plan = planJoin({
+    ...{ node: settings.node, own: store, cluster: documentsOf(preview.documents) },
+    isRunning: (vmid) => kindOf({ store }, vmid).isRunning(paths, vmid),
+  });
+  return { client, plan, preview };
+}
+
+export function documentsOf(documents: readonly { path: string; text: string }[]): Documents {
+  const all = documents.map((one) => ({ ...one, revision: 1 }));
+  return {
+    get: (path) => all.find((one) => one.path === path),
+    list: (prefix) => all.filter(({ path }) => path.startsWith(prefix)),
+  };
+}
+
+export async function joinCluster(
+  services: Services,
+  request: JoinRequest,
+  task: TaskContext,
+): Promise<void> {
+  const { membership, store, paths, settings } = services;
+  task.log(msg('join.checking')`Checking the connection to the cluster of ${request.target.hostname}`);
+  const checks: Check[] = [];
+  const { client, plan, preview } = await prepareJoin(services, request, (result) => {
+    checks.push(result);
+    if (result.state === 'warning') task.warn(result.text);
+    else task.log(result.text);
+  });
+  const failed = checks.filter(({ state }) => state === 'error').map(({ text }) => text);
+  demandResolved([...failed, ...plan.blockers], plan, request.resolve);
+  for (const text of [...plan.conflicts, ...plan.notes]) task.log(text);
+
+  const backup = await backUp(paths, 'join');
+  task.log(msg('join.backup')`The configuration of this node as it is now is kept in ${backup}`);
+  const { address, port, fingerprint } = client.member;
+  task.undo(withdrawJoin, { node: preview.node, address, port, fingerprint });
+  const admission = await membership.apply(request.self, (applicant) =>
+    client.admit(applicant, request.force),
+  );
+  task.log(
+    msg(
+      'join.admitted',
+    )`The cluster '${admission.cluster}' has admitted this node; waiting until its members accept it`,
+  );
+  await membership.enter(admission.endpoints, (cluster) => bring(services, plan.renames, cluster));
+  task.keep();
+  // The users are those of the cluster now, so that this password is nobody's.
+  await rm(paths.initialPassword, { force: true });
+  task.log(msg('join.done')`'${settings.node}' is a node of the cluster '${admission.cluster}'`);
+  for (const vmids of plan.renames.vmids) await renameVolumes({ ...services, store }, vmids, task);
+}
+
+function demandResolved(blockers: readonly Text[], plan: JoinPlan, resolve: boolean): void {
+  if (blockers.length > 0)
+    throw new RyokanError(
+      'state',
+      msg('join.blocked')`This node cannot join yet, and nothing was changed. ${sentences(blockers)}`,
+    );
+  if (plan.conflicts.length > 0 && !resolve)
+    throw new RyokanError(
+      'conflict',
+      msg(
+        'join.conflicts',
+      )`The configurations of this node and the cluster conflict, and nothing was changed. ${sentences(plan.conflicts)}. To join with these changes, add '--resolve 1'`,
+    );
+}
+
+/** Writes what comes along. The node's own configuration is not touched, so this can be repeated or taken back. */
+async function bring({ store, settings }: Services, renames: Renames, cluster: ConfigStore): Promise<void> {
+  const { node } = settings;
+  const parts = { node, own: store, cluster };
+  for (const batch of ownDocuments(parts, renames)) {
+    for (let at = 0; at < batch.length; at += batchSize) {
+      const writes = batch.slice(at, at + batchSize);
+      await cluster.commit(conditionsFor(writes, cluster, node), writes, { author: 'join' });
+    }
+  }
+  for (let attempt = 1; ; attempt++) {
+    const writes = sharedDocuments(parts, renames);
+    const conditions = writes.map(({ path }) => ({ path, revision: cluster.get(path)?.revision ?? 0 }));
+    try {
+      if (writes.length > 0) await cluster.commit(conditions, writes, { author: 'join' });
+      return;
+    } catch (error) {
+      if (!(error instanceof ConflictError) || attempt >= 20) throw error;
+    }
+  }
+}
+
+/** A VMID that another node has taken since the plan was made must not be taken from it. */
+function conditionsFor(writes: readonly Write[], cluster: ConfigStore, node: string) {
+  return writes
+    .filter(({ path }) => path.startsWith('vmlist/'))
+    .map(({ path }) => {
+      const there = cluster.get(path);
+      if (there && !there.text.trim().endsWith(` ${node}`)) throw new ConflictError(path);
+      return { path, revision: there?.revision ?? 0 };
+    });
+}

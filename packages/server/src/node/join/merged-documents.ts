@@ -1,0 +1,221 @@
+/** The documents of a cluster with what a joining node brings along; pure, so that it can be repeated at any time. */
+
+import { formatShadow, parseShadow } from '../../access/access-documents.ts';
+import { formatTokenSecrets, parseTokenSecrets } from '../../access/auth/token-secrets.ts';
+import { adminUser } from '../../access/initialize.ts';
+import { formatTfaConfig, parseTfaConfig } from '../../access/second-factor/tfa-config.ts';
+import { aclNode, parseUserConfig, type RoleFlags, rootUser } from '../../access/user-config.ts';
+import { formatUserConfig } from '../../access/user-config-text.ts';
+import { type Approvals, approvalsPath } from '../../config-store/documents/approvals.ts';
+import {
+  formatSections,
+  parseSections,
+  type Section,
+  withValues,
+} from '../../config-store/documents/section-document.ts';
+import type { Write } from '../../config-store/store.ts';
+import { formatStorageConfig } from '../../storage/storage-config.ts';
+import { type Documents, isWithinNode, type PlanParts, type Renames, storagesOf } from './join-plan.ts';
+
+type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
+
+/** Documents that belong together, to be written in one transaction. */
+export type Batch = readonly Write[];
+
+/** What everybody shares; undefined texts stay as the cluster has them. */
+export function sharedDocuments(parts: Parts, renames: Renames): Batch {
+  const { own, cluster } = parts;
+  const merged: [path: string, text: string | undefined][] = [
+    ['storage.cfg', mergeStorages(parts, renames)],
+    ['jobs.cfg', mergeJobs(parts, renames)],
+    ['domains.cfg', mergeSections(parts, 'domains.cfg')],
+    ['virtual-guest/cpu-models.conf', mergeSections(parts, 'virtual-guest/cpu-models.conf')],
+    ...['pci', 'usb', 'directory'].map((kind): [string, string | undefined] => [
+      `mapping/${kind}.cfg`,
+      mergeMappings(parts, `mapping/${kind}.cfg`),
+    ]),
+    [approvalsPath, mergeApprovals(own, cluster, renames)],
+    ...mergeAccess(parts, renames),
+  ];
+  return merged.flatMap(([path, text]) =>
+    text === undefined || text === (cluster.get(path)?.text ?? '') ? [] : [{ path, text }],
+  );
+}
+
+/** The documents of the node itself, then those of each guest. */
+export function ownDocuments({ node, own }: Parts, renames: Renames): Batch[] {
+  const guests = own.list('vmlist/').map(({ path, text }): Batch => {
+    const vmid = Number(path.slice('vmlist/'.length));
+    const next = renames.vmids.get(vmid) ?? vmid;
+    const folder = text.startsWith('lxc') ? 'lxc' : 'qemu-server';
+    const config = own.get(`nodes/${node}/${folder}/${vmid}.conf`)?.text;
+    const firewall = own.get(`firewall/${vmid}.fw`)?.text;
+    return [
+      { path: `vmlist/${next}`, text },
+      ...(config === undefined
+        ? []
+        : [{ path: `nodes/${node}/${folder}/${next}.conf`, text: renameStorages(config, renames) }]),
+      ...(firewall === undefined ? [] : [{ path: `firewall/${next}.fw`, text: firewall }]),
+    ];
+  });
+  const isGuest = (path: string) => /^nodes\/[^/]+\/(qemu-server|lxc)\/\d+\.conf$/.test(path);
+  const rest = own.list(`nodes/${node}/`).filter(({ path }) => !isGuest(path));
+  return [rest.map(({ path, text }) => ({ path, text })), ...guests];
+}
+
+/** Volume IDs in a guest's configuration: at the start of a value, or of one of its parts. */
+export function renameStorages(text: string, { storages }: Pick<Renames, 'storages'>): string {
+  const renamed = (line: string): string =>
+    line.replace(/(^[a-z]+\d*: |[,=])([A-Za-z][\w.-]+)(?=:\S)/g, (whole, before: string, storage: string) =>
+      storages.has(storage) ? `${before}${storages.get(storage)}` : whole,
+    );
+  // Descriptions are people's, and a MAC address looks like a volume.
+  const isOther = (line: string): boolean => line.startsWith('#') || /^net\d+: /.test(line);
+  return text
+    .split('\n')
+    .map((line) => (isOther(line) ? line : renamed(line)))
+    .join('\n');
+}
+
+const withNode = (nodes: string | undefined, node: string): string | undefined =>
+  nodes === undefined || nodes.split(',').includes(node) ? nodes : `${nodes},${node}`;
+
+function mergeStorages({ node, own, cluster }: Parts, { storages }: Renames): string {
+  const mine = storagesOf(own).filter(
+    ({ properties }) => withNode(properties.nodes, node) === properties.nodes,
+  );
+  const shared = new Set(mine.map(({ storage }) => storage).filter((storage) => !storages.has(storage)));
+  const theirs = storagesOf(cluster).map((one) => {
+    const nodes = shared.has(one.storage) ? withNode(one.properties.nodes, node) : one.properties.nodes;
+    return { ...one, properties: { ...one.properties, ...(nodes === undefined ? {} : { nodes }) } };
+  });
+  const known = new Set(theirs.map(({ storage }) => storage));
+  const added = mine
+    .map((one) => ({ ...one, storage: storages.get(one.storage) ?? one.storage }))
+    .filter(({ storage }) => !known.has(storage))
+    // The other nodes do not have it, or nobody has said so.
+    .map((one) => ({ ...one, properties: { ...one.properties, nodes: node } }));
+  return formatStorageConfig([...theirs, ...added]);
+}
+
+function mergeJobs({ node, own, cluster }: Parts, renames: Renames): string | undefined {
+  const mine = sectionsOf(own, 'jobs.cfg').map((job): Section => {
+    const lines = job.lines.map(([key, value]): [string, string] => {
+      if (key === 'storage') return [key, renames.storages.get(value) ?? value];
+      if (key !== 'vmid' && key !== 'exclude') return [key, value];
+      const vmids = value.split(/[,;\s]+/).filter(Boolean);
+      return [key, vmids.map((vmid) => renames.vmids.get(Number(vmid)) ?? vmid).join(',')];
+    });
+    const onNode = job.type !== 'vzdump' || lines.some(([key]) => key === 'node');
+    return {
+      ...job,
+      id: renames.jobs.get(job.id) ?? job.id,
+      lines: onNode ? lines : [...lines, ['node', node]],
+    };
+  });
+  return addSections(sectionsOf(cluster, 'jobs.cfg'), mine);
+}
+
+const sectionsOf = (store: Documents, path: string): Section[] => parseSections(store.get(path)?.text ?? '');
+
+const mergeSections = ({ own, cluster }: Parts, path: string): string | undefined =>
+  addSections(sectionsOf(cluster, path), sectionsOf(own, path));
+
+/** Undefined: there is nothing to add. */
+function addSections(theirs: readonly Section[], mine: readonly Section[]): string | undefined {
+  const known = new Set(theirs.map(({ id }) => id));
+  const added = mine.filter(({ id }) => !known.has(id));
+  return added.length === 0 ? undefined : formatSections([...theirs, ...added]);
+}
+
+/** A mapping has a line for each node. */
+function mergeMappings({ node, own, cluster }: Parts, path: string): string | undefined {
+  const mine = sectionsOf(own, path);
+  if (mine.length === 0) return undefined;
+  const isOwn = (value: string) => value.split(',').includes(`node=${node}`);
+  const theirs = sectionsOf(cluster, path).map((section) => {
+    const maps = mine.find(({ id }) => id === section.id)?.lines.filter(([key]) => key === 'map') ?? [];
+    const others = section.lines.filter(([key, value]) => key === 'map' && !isOwn(value));
+    const values = [...others, ...maps].map(([, value]) => value);
+    return maps.length === 0 ? section : withValues(section, { map: values });
+  });
+  return addSections(theirs, mine) ?? formatSections(theirs);
+}
+
+function mergeApprovals(own: Documents, cluster: Documents, renames: Renames): string | undefined {
+  const read = (store: Documents) => JSON.parse(store.get(approvalsPath)?.text ?? '{}') as Partial<Approvals>;
+  const [mine, theirs] = [read(own), read(cluster)];
+  const scripts = Object.entries(mine.hookscripts ?? {}).map(([volid, approval]) => {
+    const [storage = '', name = ''] = volid.split(/:(.*)/s);
+    return [`${renames.storages.get(storage) ?? storage}:${name}`, approval] as const;
+  });
+  if (own.get(approvalsPath) === undefined) return undefined;
+  const merged: Approvals = {
+    storageFolders: { ...mine.storageFolders, ...theirs.storageFolders },
+    guestFolders: { ...mine.guestFolders, ...theirs.guestFolders },
+    hookscripts: { ...Object.fromEntries(scripts), ...theirs.hookscripts },
+  };
+  return `${JSON.stringify(merged, null, 1)}\n`;
+}
+
+/** Users, groups, roles and pools that the cluster lacks, and permissions on what the node brings along. */
+function mergeAccess(parts: Parts, renames: Renames): [path: string, text: string][] {
+  const { own, cluster } = parts;
+  const text = (store: Documents, path: string) => store.get(path)?.text ?? '';
+  const mine = parseUserConfig(text(own, 'user.cfg'));
+  const all = parseUserConfig(text(cluster, 'user.cfg'));
+  const added = [...mine.users].filter(([id]) => !all.users.has(id) && id !== rootUser && id !== adminUser);
+  for (const [id, user] of added) all.users.set(id, user);
+  for (const [id, privileges] of mine.roles) {
+    const name = renames.roles.get(id) ?? id;
+    if (!all.roles.has(name)) all.roles.set(name, privileges);
+  }
+  for (const [id, group] of mine.groups) all.groups.set(renames.groups.get(id) ?? id, group);
+  const pooled = new Set([...all.pools.values()].flatMap(({ vms }) => [...vms]));
+  for (const [id, { comment, vms, storages }] of mine.pools) {
+    const pool = all.pools.get(id) ?? { comment, vms: new Set<number>(), storages: new Set<string>() };
+    for (const vmid of vms) {
+      const next = renames.vmids.get(vmid) ?? vmid;
+      if (!pooled.has(next)) pool.vms.add(next);
+    }
+    for (const storage of storages) pool.storages.add(renames.storages.get(storage) ?? storage);
+    all.pools.set(id, pool);
+  }
+  const isAdded = new Set(added.map(([id]) => id));
+  // Of the realm pve, a user of the same name can be somebody else.
+  const keeps = (id: string) => isAdded.has(id) || (all.users.has(id) && !id.endsWith('@pve'));
+  const rolesOf = (flags: RoleFlags): RoleFlags =>
+    new Map([...flags].map(([role, propagate]) => [renames.roles.get(role) ?? role, propagate]));
+  for (const [path, entry] of mine.acl) {
+    if (!isWithinNode(path, parts)) continue;
+    const node = aclNode(all, renamePath(path, renames));
+    for (const [id, flags] of entry.users) if (keeps(id)) node.users.set(id, rolesOf(flags));
+    for (const [id, flags] of entry.tokens)
+      if (isAdded.has(id.split('!')[0] ?? '')) node.tokens.set(id, rolesOf(flags));
+    for (const [id, flags] of entry.groups) node.groups.set(renames.groups.get(id) ?? id, rolesOf(flags));
+  }
+  const shadow = parseShadow(text(cluster, 'priv/shadow.cfg'));
+  for (const [name, hash] of parseShadow(text(own, 'priv/shadow.cfg')))
+    if (isAdded.has(`${name}@pve`)) shadow.set(name, hash);
+  const secrets = parseTokenSecrets(text(cluster, 'priv/token.cfg'));
+  for (const [id, secret] of parseTokenSecrets(text(own, 'priv/token.cfg')))
+    if (isAdded.has(id.split('!')[0] ?? '')) secrets.set(id, secret);
+  const factors = parseTfaConfig(text(cluster, 'priv/tfa.cfg'));
+  for (const [id, entries] of Object.entries(parseTfaConfig(text(own, 'priv/tfa.cfg')).users))
+    if (isAdded.has(id)) factors.users[id] = entries;
+  if (added.length === 0 && mine.acl.size <= 1 && mine.pools.size === 0 && mine.groups.size === 0) return [];
+  return [
+    ['user.cfg', formatUserConfig(all)],
+    ['priv/shadow.cfg', formatShadow(shadow)],
+    ['priv/token.cfg', formatTokenSecrets(secrets)],
+    ...(Object.keys(factors.users).length === 0
+      ? []
+      : [['priv/tfa.cfg', formatTfaConfig(factors)] as [string, string]]),
+  ];
+}
+
+function renamePath(path: string, { vmids, storages }: Renames): string {
+  const [, kind, id = '', ...rest] = path.split('/');
+  const next = kind === 'vms' ? vmids.get(Number(id)) : kind === 'storage' ? storages.get(id) : undefined;
+  return next === undefined ? path : ['', kind, next, ...rest].join('/');
+}

@@ -1,0 +1,83 @@
+import { expect, it } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import {
+  nextSync,
+  noState,
+  type ReplicationJob,
+  replicaAge,
+  replicaObstacle,
+  replicationJobs,
+  replicationState,
+  reverseJob,
+} from './jobs.ts';
+
+const text = `local: 100-0
+	target pve2
+	rate 10
+	schedule */5
+	source pve1
+
+local: 100-1
+	target pve3
+	disable 1
+`;
+const state = { ...noState, lastSync: Date.now() / 1000 - 60, lastTry: 1_800_000_000, volumes: ['local:a'] };
+const docs: Record<string, string> = {
+  'replication.cfg': text,
+  'replication-state/100-0.json': JSON.stringify(state),
+};
+const store = {
+  get: (path: string) => (docs[path] === undefined ? undefined : { path, text: docs[path], revision: 1 }),
+};
+const [job, disabled] = replicationJobs(store) as [ReplicationJob, ReplicationJob];
+
+it('reads the jobs of Proxmox VE', () => {
+  expect(job).toMatchObject({ id: '100-0', vmid: 100, target: 'pve2', rate: 10, schedule: '*/5' });
+  expect(disabled).toMatchObject({ isDisabled: true, schedule: '*/15' });
+});
+
+it('repeats a failed run after longer and longer pauses', () => {
+  const minutes = (failures: number) =>
+    ((nextSync(job, { ...state, failures }) ?? 0) / 1000 - state.lastTry) / 60;
+  expect([0, 1, 2, 3, 4, 9].map(minutes)).toEqual([5, 5, 10, 15, 30, 30]);
+  expect(nextSync(job, noState)).toBe(0);
+  expect(nextSync(disabled, noState)).toBeUndefined();
+  // What is to go does not wait.
+  expect(nextSync({ ...disabled, removal: 'full' }, { ...state, failures: 9 })).toBe(0);
+});
+
+it('knows the age of a copy that has all disks', () => {
+  expect(replicaAge(store, 100, 'pve2', ['local:a'])).toBeGreaterThanOrEqual(60_000);
+  expect(replicaAge(store, 100, 'pve2', ['local:a', 'local:b'])).toBeUndefined();
+  expect(replicaAge(store, 100, 'pve3', ['local:a'])).toBeUndefined();
+});
+
+it('refuses a copy that is older than the datacenter option allows, unless the guest moves in order', () => {
+  const obstacle = (minutes: number, option?: string, atAnyAge = false) => {
+    const aged = { ...state, lastSync: Date.now() / 1000 - minutes * 60 - 1 };
+    const own: Record<string, string | undefined> = {
+      ...docs,
+      'replication-state/100-0.json': JSON.stringify(aged),
+      'datacenter.cfg': option && `replication: ${option}\n`,
+    };
+    const get = (path: string) =>
+      own[path] === undefined ? undefined : { path, text: own[path] ?? '', revision: 1 };
+    const wanted = { vmid: 100, node: 'pve2', volids: ['local:a'], atAnyAge };
+    return String(replicaObstacle({ get }, wanted) ?? 'none');
+  };
+  expect(obstacle(60)).toBe('none');
+  expect(obstacle(61)).toContain('61 minutes old, and the limit is 60');
+  expect(obstacle(61, undefined, true)).toBe('none');
+  expect(obstacle(16, 'secure,max-age=15')).toContain('the limit is 15');
+  expect(obstacle(9999, 'secure,max-age=0')).toBe('none');
+});
+
+it('is reversed once, whichever node is faster', async () => {
+  const memory = new MemoryStore();
+  await memory.commit([], [{ path: 'replication.cfg', text }]);
+  const copy = { lastSync: 7, lastTry: 7, volumes: ['local:a'] };
+  await reverseJob(memory, job, copy);
+  await reverseJob(memory, job);
+  expect(replicationJobs(memory)[0]).toMatchObject({ target: 'pve1', source: 'pve2' });
+  expect(replicationState(memory, '100-0')).toMatchObject({ ...copy, formerNode: 'pve1' });
+});

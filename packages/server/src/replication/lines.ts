@@ -1,0 +1,17 @@
+/** The nodes of a replication begin with a line of JSON each. */
+
+import { endedEarly } from '../storage/streams/format.ts';
+import type { ByteReader } from '../util/byte-reader.ts';
+
+const longest = 1024 ** 2;
+
+export async function readLine(input: ByteReader): Promise<string> {
+  const bytes: number[] = [];
+  while (bytes.length < longest) {
+    const next = (await input.read(1))[0];
+    if (next === undefined) throw endedEarly();
+    if (next === 10) return Buffer.from(bytes).toString('utf8');
+    bytes.push(next);
+  }
+  throw new Error('the other node does not say what it sends');
+}

@@ -1,0 +1,82 @@
+/** Parts of disks that are to be sent: what may have changed, and what differs between two states of one disk. */
+
+import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
+import type { ReadDisk } from '../compared-disk.ts';
+import { type IncrementRecord, longestRecord } from '../increment.ts';
+
+export interface Range {
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** What has changed; all where nobody knows. */
+export async function* rangesIn(
+  changes: Pick<NbdClient, 'extents'> | undefined,
+  size: number,
+): AsyncGenerator<Range> {
+  if (!changes) return yield { offset: 0, length: size };
+  for (let offset = 0; offset < size; ) {
+    for (const { length, zero } of await changes.extents(offset, Math.min(longestRange, size - offset))) {
+      const end = Math.min(size, offset + length);
+      if (!zero) yield { offset, length: end - offset };
+      offset = end;
+    }
+  }
+}
+
+/** A range in pieces for one record each. */
+export async function* piecesIn(
+  disk: Pick<NbdClient, 'extents'>,
+  range: Range,
+): AsyncGenerator<Range & { readonly zero: boolean }> {
+  const last = range.offset + range.length;
+  for (let offset = range.offset; offset < last; ) {
+    for (const extent of await disk.extents(offset, Math.min(longestRange, last - offset))) {
+      const end = Math.min(last, offset + extent.length);
+      while (offset < end) {
+        const length = Math.min(extent.zero ? longestRange : longestRecord, end - offset);
+        yield { offset, length, zero: extent.zero };
+        offset += length;
+      }
+    }
+  }
+}
+
+/** Smallest part that is sent (bytes). */
+const blockSize = 64 * 1024;
+
+/** What leads from one state of a disk to another. `changes`: outside of these they are the same. */
+export async function* differences(
+  number: number,
+  before: ReadDisk,
+  after: ReadDisk,
+  changes: Pick<NbdClient, 'extents'> | undefined,
+): AsyncGenerator<IncrementRecord> {
+  for await (const range of rangesIn(changes, after.size))
+    for await (const { zero, ...piece } of piecesIn(after, range)) {
+      if (!zero) yield* differingBlocks(number, piece, before, after);
+      else
+        for await (const { zero: isSame, ...old } of piecesIn(before, piece))
+          if (!isSame) yield { disk: number, ...old };
+    }
+}
+
+async function* differingBlocks(
+  disk: number,
+  { offset, length }: Range,
+  before: ReadDisk,
+  after: ReadDisk,
+): AsyncGenerator<IncrementRecord> {
+  const [old, now] = [Buffer.allocUnsafe(length), Buffer.allocUnsafe(length)];
+  await Promise.all([before.read(offset, old), after.read(offset, now)]);
+  if (old.equals(now)) return;
+  const isSame = (at: number) => old.subarray(at, at + blockSize).equals(now.subarray(at, at + blockSize));
+  for (let begin = 0; begin < length; begin += blockSize) {
+    if (isSame(begin)) continue;
+    let end = begin + blockSize;
+    while (end < length && !isSame(end)) end += blockSize;
+    const data = now.subarray(begin, end);
+    yield { disk, offset: offset + begin, length: data.length, data };
+    begin = end - blockSize;
+  }
+}

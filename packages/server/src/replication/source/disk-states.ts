@@ -1,0 +1,76 @@
+/**
+ * The disks of a guest, state by state: as they were in each snapshot that the target lacks, the oldest first, and as they are at the moment of the
+ * run. Between two states only what differs is sent.
+ */
+import { type ReadDisk, withSize } from '../compared-disk.ts';
+import type { ReplicaVolume } from '../target/receive.ts';
+import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
+import type { IncrementWriter, SentDisk } from './increment-writer.ts';
+
+/** Opens a disk as it is in a snapshot, or at the moment of the run. */
+export type OpenState = (
+  volume: ReplicaVolume,
+  snapshot: ReplicaSnapshot | undefined,
+  work: (disk: ReadDisk, changes?: SentDisk['changes']) => Promise<void>,
+) => Promise<void>;
+
+export interface SentStates {
+  readonly volumes: readonly ReplicaVolume[];
+  /** Snapshots that the target lacks. */
+  readonly missing: readonly ReplicaSnapshot[];
+  /** How the first state of each volume is sent. */
+  readonly modes: readonly SentDisk['mode'][];
+  readonly open: OpenState;
+  readonly onProgress: (fraction: number, volume: ReplicaVolume) => void;
+  readonly onSent: (volume: ReplicaVolume, snapshot: ReplicaSnapshot | undefined, bytes: number) => void;
+}
+
+/** The next state of a volume from this snapshot on; undefined: that of the run. */
+const stateFrom = (missing: readonly ReplicaSnapshot[], from: number, { volid }: ReplicaVolume) =>
+  missing.slice(from).find((snapshot) => hasDisk(snapshot, volid));
+
+const sizeIn = (snapshot: ReplicaSnapshot | undefined, { volid, size }: ReplicaVolume): number =>
+  snapshot?.disks.find((disk) => disk.volid === volid)?.size || size;
+
+/** Of all volumes, while their states are those from this snapshot on (bytes). */
+export const sizesFrom = (
+  { volumes, missing }: Pick<SentStates, 'volumes' | 'missing'>,
+  from: number,
+): number[] => volumes.map((volume) => sizeIn(stateFrom(missing, from, volume), volume));
+
+export async function sendStates(
+  writer: Pick<IncrementWriter, 'add' | 'sendDisk'>,
+  states: SentStates,
+): Promise<void> {
+  const { volumes, missing, modes, open, onProgress, onSent } = states;
+  const steps = volumes.length + missing.reduce((sum, { disks }) => sum + disks.length, 0);
+  let done = 0;
+  const send = async (number: number, from: number, before?: ReplicaSnapshot) => {
+    const volume = volumes[number] as ReplicaVolume;
+    const state = stateFrom(missing, from, volume);
+    const mode = modes[number] ?? 'all';
+    const step = done++;
+    if (mode === 'kept') return;
+    const sendFrom = (disk: ReadDisk, changes: SentDisk['changes'], old?: ReadDisk) =>
+      writer.sendDisk({
+        ...{ number, mode, changes, disk: withSize(disk, sizeIn(state, volume)) },
+        ...(old ? { before: withSize(old, sizeIn(state, volume)) } : {}),
+        onProgress: (fraction) => onProgress((step + fraction) / steps, volume),
+      });
+    await open(volume, state, async (disk, changes) => {
+      let bytes = 0;
+      if (!before) bytes = await sendFrom(disk, changes);
+      else
+        await open(volume, before, async (old) => {
+          bytes = await sendFrom(disk, changes, old);
+        });
+      onSent(volume, state, bytes);
+    });
+  };
+  for (const number of volumes.keys()) await send(number, 0);
+  for (const [index, snapshot] of missing.entries()) {
+    await writer.add({ snapshot, sizes: sizesFrom(states, index + 1) });
+    for (const [number, { volid }] of volumes.entries())
+      if (hasDisk(snapshot, volid)) await send(number, index + 1, snapshot);
+  }
+}

@@ -1,0 +1,99 @@
+/** Sends to the target what it does not have of a disk. */
+import type { TLSSocket } from 'node:tls';
+import type { NbdClient } from '../../storage/nbd/client.ts';
+import { endedEarly } from '../../storage/streams/format.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
+import type { RateLimit } from '../../util/rate-limit.ts';
+import { digestedParts, digestSize, type ReadDisk } from '../compared-disk.ts';
+import { bytesOf, endRecord, type IncrementPart, type IncrementRecord } from '../increment.ts';
+import type { SendMode } from '../target/receive.ts';
+import { differences, piecesIn, rangesIn } from './disk-difference.ts';
+
+export interface SentDisk {
+  readonly number: number;
+  readonly disk: ReadDisk;
+  /** Its extents say what has changed. */
+  readonly changes: Pick<NbdClient, 'extents'> | undefined;
+  readonly mode: SendMode;
+  /** An earlier state, which the target gets in this run, too: only what differs from that is sent. */
+  readonly before?: ReadDisk;
+  readonly onProgress: (fraction: number) => void;
+}
+
+/** Parts that are read at the same time. */
+const ahead = 4;
+
+export class IncrementWriter {
+  constructor(
+    private readonly connection: Pick<TLSSocket, 'write' | 'destroyed'>,
+    /** What the target says: digests of disks that are compared. */
+    private readonly input: ByteReader,
+    private readonly limit: RateLimit,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  /** Resolves to the number of bytes of data that were sent. */
+  async sendDisk(sent: SentDisk): Promise<number> {
+    const { number, disk, mode, before, changes, onProgress } = sent;
+    let bytes = 0;
+    const records = before
+      ? differences(number, before, disk, changes)
+      : mode === 'compare'
+        ? this.differing(number, disk)
+        : this.changed(sent);
+    for await (const record of records) {
+      this.signal.throwIfAborted();
+      await this.limit.pass(record.data?.length ?? 0, this.signal);
+      await this.add(record);
+      bytes += record.data?.length ?? 0;
+      onProgress(record.offset / disk.size);
+    }
+    return bytes;
+  }
+
+  async add(part: IncrementPart): Promise<void> {
+    for (const bytes of bytesOf(part)) await this.write(bytes);
+  }
+
+  end(): Promise<void> {
+    return this.write(endRecord());
+  }
+
+  write(bytes: Buffer): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.connection.destroyed) return reject(new Error('the target closed the connection'));
+      this.connection.write(bytes, (error) => (error ? reject(error) : resolve()));
+    });
+  }
+
+  private async *differing(number: number, disk: SentDisk['disk']): AsyncGenerator<IncrementRecord> {
+    for await (const { offset, length, digest, data } of digestedParts(disk, this.signal)) {
+      const other = await this.input.read(digestSize);
+      if (other.length < digestSize) throw endedEarly();
+      if (!other.equals(digest)) yield { disk: number, offset, length, ...(data ? { data } : {}) };
+    }
+  }
+
+  private async *changed({ number, disk, changes, mode }: SentDisk): AsyncGenerator<IncrementRecord> {
+    if (mode === 'changes' && !changes) throw new Error('QEMU no longer knows what has changed');
+    const reading: Promise<IncrementRecord>[] = [];
+    for await (const range of rangesIn(mode === 'changes' ? changes : undefined, disk.size)) {
+      for await (const { offset, length, zero } of piecesIn(disk, range)) {
+        const record = zero
+          ? Promise.resolve({ disk: number, offset, length })
+          : readRecord(disk, { disk: number, offset, length });
+        // Looked at when its turn comes.
+        record.catch(() => {});
+        reading.push(record);
+        if (reading.length >= ahead) yield (await reading.shift()) as IncrementRecord;
+      }
+    }
+    for (const record of reading) yield await record;
+  }
+}
+
+async function readRecord(disk: Pick<ReadDisk, 'read'>, place: IncrementRecord): Promise<IncrementRecord> {
+  const data = Buffer.allocUnsafe(place.length);
+  await disk.read(place.offset, data);
+  return { ...place, data };
+}

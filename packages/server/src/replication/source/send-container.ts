@@ -1,0 +1,123 @@
+/**
+ * The source's part in the replication of a container: its file trees as they are at one moment, kept by snapshots of its storages meanwhile. Of
+ * what the target has already nothing is sent again.
+ */
+import { randomBytes } from 'node:crypto';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest } from '../../guests/core/guest-store.ts';
+import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
+import { withMoment } from '../../guests/lxc/copy/point-in-time.ts';
+import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
+import { demandContainerSnapshots } from '../../guests/lxc/snapshot/operations.ts';
+import { MountNamespace } from '../../guests/lxc/volumes/mount-namespace.ts';
+import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
+import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { sendTree } from '../../transfer/rsync.ts';
+import { type Arrival, beginArrival, untilEnded, untilListening } from '../../transfer/target-task.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import type { ReplicationJob, ReplicationState } from '../jobs.ts';
+import { readLine } from '../lines.ts';
+import type { ReplicaOffer, ReplicaVolume } from '../target/receive.ts';
+import type { TreesGreeting } from '../target/receive-trees.ts';
+import { hasDisk, isSame } from '../target/snapshots.ts';
+import { replicatedGuest } from '../volumes.ts';
+import { olderNode, type SyncResult } from './send.ts';
+
+/** Name of the snapshots that hold the container's volumes meanwhile. */
+const momentName = 'replication';
+
+/** The caller holds the container's lock. */
+export async function sendContainer(
+  services: GuestServices,
+  job: ReplicationJob,
+  state: ReplicationState,
+  network: string | undefined,
+  task: TaskContext,
+): Promise<SyncResult> {
+  const { id, vmid, target } = job;
+  const { properties } = readGuest(services.store, 'lxc', services.settings.node, vmid).file;
+  const { volumes, snapshots } = await replicatedGuest(services, 'lxc', vmid, job.removal !== undefined);
+  const offer: ReplicaOffer = {
+    ...{ vmid, volumes, snapshots, hadGuest: state.formerNode === target, isContainer: true },
+    ...(network === undefined ? {} : { network }),
+  };
+  const path = `/nodes/${target}/replication/${id}/arrival`;
+  const arrival: Arrival = { services, target, path, task };
+  const upid = await beginArrival(arrival, offer);
+  const { host, port = 0, key = '' } = await untilListening(arrival, upid);
+  const address = { host, port, key };
+  const control = await openStream(address, task.signal);
+  let lastSync = Math.floor(Date.now() / 1000);
+  try {
+    const input = new ByteReader(control);
+    const greeting = await readLine(input);
+    if (!greeting.startsWith('{') && job.removal !== undefined) throw olderNode(target);
+    // Older nodes take none.
+    const known = greeting.startsWith('{') ? (JSON.parse(greeting) as TreesGreeting).snapshots : snapshots;
+    const send = (sent: readonly ReplicaVolume[], snapshot?: string) =>
+      sendTrees(services, job, sent, address, snapshot, task);
+    for (const snapshot of snapshots) {
+      if (known.some((one) => isSame(one, snapshot))) continue;
+      const sent = volumes.filter(({ volid }) => hasDisk(snapshot, volid));
+      await send(sent, snapshot.name);
+      control.write(`${JSON.stringify(snapshot)}\n`);
+      await readLine(input);
+    }
+    const attached = new Set(containerVolumes(properties).map(({ key }) => key));
+    const mounted = volumes.filter(({ key }) => attached.has(key));
+    // Nobody writes to what only snapshots name.
+    await send(volumes.filter((volume) => !mounted.includes(volume)));
+    if (isRunning(services.paths, vmid)) {
+      await demandContainerSnapshots(services, properties);
+      lastSync = Math.floor(Date.now() / 1000);
+      await withMoment(services, vmid, momentName, mounted, task, (moment) => send(mounted, moment));
+    } else await send(mounted);
+    control.write(`${randomBytes(16).toString('hex')}\n`);
+    await untilEnded(arrival, upid);
+  } finally {
+    control.destroy();
+  }
+  return { lastSync, volumes: volumes.map(({ volid }) => volid) };
+}
+
+async function sendTrees(
+  services: GuestServices,
+  { rate }: ReplicationJob,
+  volumes: readonly ReplicaVolume[],
+  address: StreamAddress,
+  snapshot: string | undefined,
+  task: TaskContext,
+): Promise<void> {
+  const { storage, paths } = services;
+  const namespace = await MountNamespace.open([], paths.lxcRun);
+  try {
+    for (const [number, { key, volid, format }] of volumes.entries()) {
+      const source =
+        snapshot === undefined
+          ? await storage.path(volid)
+          : String((await storage.imageSource(volid, snapshot)).source.filename);
+      const folder = namespace.folder(key);
+      const access = snapshot === undefined ? 'rw' : 'ro';
+      await namespace.mount([...(await mountOf(format, source, access)), folder]);
+      const connection = await openStream(address, task.signal);
+      const tree = { namespace: namespace.pid, folder, key, isInUse: false };
+      const options = {
+        signal: task.signal,
+        rateLimit: rate === undefined ? undefined : rate * 1024 ** 2,
+        onProgress: (fraction: number) => task.progress((number + fraction) / volumes.length, key),
+      };
+      try {
+        await sendTree(connection, tree, options);
+      } finally {
+        connection.destroy();
+        await namespace.unmount(folder);
+      }
+      const state = snapshot === undefined || snapshot === momentName ? volid : `${volid}@${snapshot}`;
+      task.log(msg('migration.copied')`copied '${state}'`);
+    }
+  } finally {
+    namespace.close();
+  }
+}

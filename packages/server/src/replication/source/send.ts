@@ -1,0 +1,220 @@
+/**
+ * The source's part in a replication: the disks of a virtual machine as they are at one moment, and of those what the target does not
+ * have. What has changed since is forgotten only when the target has it whole.
+ */
+import { randomBytes } from 'node:crypto';
+import { stat } from 'node:fs/promises';
+import type { TLSSocket } from 'node:tls';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest } from '../../guests/core/guest-store.ts';
+import { disksOf } from '../../guests/qemu/copy/guest-disks.ts';
+import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
+import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
+import { hasIoThreads } from '../../guests/qemu/point-in-time/copied-disks.ts';
+import { trackedSince } from '../../guests/qemu/point-in-time/dirty-bitmaps.ts';
+import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
+import { readableSize } from '../../storage/images/image-names.ts';
+import { withImage } from '../../storage/images/image-server.ts';
+import { openStream } from '../../storage/streams/node-stream.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { type Arrival, beginArrival, untilEnded, untilListening } from '../../transfer/target-task.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { RateLimit } from '../../util/rate-limit.ts';
+import type { ReadDisk } from '../compared-disk.ts';
+import type { ReplicationJob, ReplicationState } from '../jobs.ts';
+import { readLine } from '../lines.ts';
+import type {
+  ReplicaGreeting,
+  ReplicaHead,
+  ReplicaOffer,
+  ReplicaVolume,
+  SendMode,
+} from '../target/receive.ts';
+import { isSame } from '../target/snapshots.ts';
+import { type ReplicatedGuest, replicatedGuest } from '../volumes.ts';
+import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
+import { IncrementWriter, type SentDisk } from './increment-writer.ts';
+
+/** Bytes that one bit of QEMU's bitmaps stands for. */
+const granularity = 64 * 1024;
+
+export type SyncResult = Pick<ReplicationState, 'lastSync' | 'volumes' | 'unchanged'>;
+
+/** The caller holds the guest's lock. */
+export async function sendVm(
+  services: GuestServices,
+  job: ReplicationJob,
+  state: ReplicationState,
+  network: string | undefined,
+  task: TaskContext,
+): Promise<SyncResult> {
+  const { id, vmid, target } = job;
+  const guest = await replicatedGuest(services, 'qemu', vmid, job.removal !== undefined);
+  const { volumes, snapshots } = guest;
+  const volids = volumes.map(({ volid }) => volid);
+  const unchanged = isRunning(services.paths, vmid) ? undefined : await changeTimes(services, guest);
+  const lastSync = Math.floor(Date.now() / 1000);
+  if (unchanged !== undefined && unchanged === state.unchanged) {
+    task.log(msg('replication.unchanged')`VM ${vmid} has not changed since the last run`);
+    return { lastSync, volumes: volids, unchanged };
+  }
+  const offer: ReplicaOffer = {
+    ...{ vmid, volumes, snapshots, hadGuest: state.formerNode === target },
+    ...(network === undefined ? {} : { network }),
+  };
+  const path = `/nodes/${target}/replication/${id}/arrival`;
+  const arrival: Arrival = { services, target, path, task };
+  const upid = await beginArrival(arrival, offer);
+  const { host, port = 0, key = '' } = await untilListening(arrival, upid);
+  const connection = await openStream({ host, port, key }, task.signal);
+  const ended = () => untilEnded(arrival, upid);
+  try {
+    await sendTo(services, job, guest, connection, ended, task);
+  } catch (error) {
+    // The target knows better what went wrong there.
+    if (!task.signal.aborted && connection.destroyed) await ended();
+    throw error;
+  } finally {
+    connection.destroy();
+  }
+  return { lastSync, volumes: volids, ...(unchanged === undefined ? {} : { unchanged }) };
+}
+
+async function sendTo(
+  services: GuestServices,
+  job: ReplicationJob,
+  { volumes, snapshots }: ReplicatedGuest,
+  connection: TLSSocket,
+  ended: () => Promise<void>,
+  task: TaskContext,
+): Promise<void> {
+  const { id, vmid, rate } = job;
+  const input = new ByteReader(connection);
+  const greeting = JSON.parse(await readLine(input)) as ReplicaGreeting;
+  if (!greeting.snapshots) demandPlain(services, job);
+  const series = `replication-${id}`;
+  const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
+  const attached = new Set(disksOf(properties).map(({ key }) => key));
+  const disks = volumes.filter(({ key }) => attached.has(key));
+  const since = await knownMoments(services, vmid, series, disks, greeting);
+  const known = greeting.snapshots ?? snapshots;
+  const states = { volumes, missing: snapshots.filter((one) => !known.some((other) => isSame(one, other))) };
+  const head: ReplicaHead = {
+    moment: randomBytes(16).toString('hex'),
+    modes: volumes.map((volume) => modeOf(volume, since, greeting)),
+    sizes: sizesFrom(states, 0),
+  };
+  const limit = new RateLimit(rate === undefined ? undefined : rate * 1024 ** 2);
+  const writer = new IncrementWriter(connection, input, limit, task.signal);
+  const options = {
+    ...({ mode: 'snapshot', restart: false, disks } as const),
+    scratch: parseVolumeId(volumes[0]?.volid ?? '').storage,
+    tracking: { storage: series, uuid: head.moment, since, granularity },
+  };
+  await readVm(services, vmid, options, task, async ({ open }) => {
+    const openNow: OpenState = (volume, _none, work) =>
+      attached.has(volume.key)
+        ? open(volume, work)
+        : readVolume(services, volume.volid, undefined, task, (disk) => work(disk));
+    await writer.write(Buffer.from(`${JSON.stringify(head)}\n`));
+    await sendStates(writer, {
+      ...states,
+      modes: head.modes,
+      open(volume, snapshot, work) {
+        if (!snapshot) return openNow(volume, undefined, work);
+        const read = (changes?: SentDisk['changes']) =>
+          readVolume(services, volume.volid, snapshot.name, task, (disk) => work(disk, changes));
+        return since.has(volume.key) ? openNow(volume, undefined, (_disk, changes) => read(changes)) : read();
+      },
+      onProgress: (fraction, { key }) => task.progress(fraction, key),
+      onSent: ({ key, size }, snapshot, bytes) =>
+        task.log(
+          msg(
+            'replication.sent',
+          )`${snapshot ? `${key}@${snapshot.name}` : key}: sent ${readableSize(bytes)} of ${readableSize(size)}`,
+        ),
+    });
+    await writer.end();
+    // Only now QEMU may forget what has changed.
+    await ended();
+  });
+}
+
+/** Older nodes take neither copies under other names nor snapshots. A copy for a migration must not lack these. */
+function demandPlain({ store, settings }: GuestServices, { vmid, target, removal }: ReplicationJob): void {
+  const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
+  if (removal === undefined && disksOf(properties).every(({ volid }) => withoutBase(volid) === volid)) return;
+  throw olderNode(target);
+}
+
+export const olderNode = (target: string): RyokanError =>
+  new RyokanError(
+    'unsupported',
+    msg(
+      'replication.olderNode',
+    )`Node '${target}' runs an older release, which cannot take linked clones and snapshots. Update it first`,
+  );
+
+/** A volume with the memory of a snapshot never changes. */
+function modeOf(
+  { key, volid }: ReplicaVolume,
+  since: ReadonlyMap<string, string>,
+  { fresh, unfinished = [], snapshots = [] }: ReplicaGreeting,
+): SendMode {
+  if (fresh.includes(key)) return 'all';
+  if (unfinished.includes(key)) return 'compare';
+  if (snapshots.some(({ memory }) => memory === volid)) return 'kept';
+  return since.has(key) ? 'changes' : 'compare';
+}
+
+/** One that QEMU does not have open for the guest, or the state in a snapshot. */
+async function readVolume(
+  { storage, paths }: GuestServices,
+  volid: string,
+  snapshot: string | undefined,
+  task: TaskContext,
+  work: (disk: ReadDisk) => Promise<void>,
+): Promise<void> {
+  const undo = task.undo.bind(task);
+  const options = { name: volid, run: paths.run, signal: task.signal, undo, inUse: true };
+  await withImage(await storage.imageSource(volid, snapshot), options, work);
+}
+
+/** Of each disk the newest moment that the target has and since which QEMU knows the changes. */
+async function knownMoments(
+  services: GuestServices,
+  vmid: number,
+  series: string,
+  disks: readonly ReplicaVolume[],
+  { moments, fresh, unfinished = [] }: ReplicaGreeting,
+): Promise<ReadonlyMap<string, string>> {
+  const since = new Map<string, string>();
+  if (!isRunning(services.paths, vmid) || hasIoThreads(services, vmid)) return since;
+  await withQmp(services, vmid, async (qmp) => {
+    for (const { key } of disks) {
+      if (key === 'tpmstate0' || fresh.includes(key) || unfinished.includes(key)) continue;
+      const tracked = await trackedSince(qmp, key, series);
+      const moment = moments.find((one) => tracked.includes(one));
+      if (moment !== undefined) since.set(key, moment);
+    }
+  });
+  return since;
+}
+
+/** When the files of a guest were written last, and its snapshots; undefined where a storage does not say. */
+async function changeTimes(
+  { storage }: GuestServices,
+  { volumes, snapshots }: ReplicatedGuest,
+): Promise<string | undefined> {
+  const times: string[] = [];
+  for (const { volid } of volumes) {
+    const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
+    const file = capabilities.localPath ? await stat(await storage.path(volid), { bigint: true }) : undefined;
+    if (!file?.isFile()) return undefined;
+    times.push(`${volid} ${file.ino} ${file.ctimeNs}`);
+  }
+  return [...times, ...snapshots.map(({ name, time }) => `${name} ${time}`)].join('\n');
+}

@@ -1,0 +1,44 @@
+/** An increment on its way to the disk of the target, where it stays until it is merged. */
+import { once } from 'node:events';
+import { createWriteStream, type WriteStream } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { syncFolder } from '../../host/files.ts';
+import { bytesOf, endRecord, type IncrementPart } from '../increment.ts';
+
+export class IncrementFile {
+  private readonly file: WriteStream;
+  private readonly failed: Promise<never>;
+
+  constructor(private readonly path: string) {
+    this.file = createWriteStream(path, { mode: 0o600 });
+    this.failed = once(this.file, 'error').then(([error]) => Promise.reject(error));
+    this.failed.catch(() => {});
+  }
+
+  async add(part: IncrementPart): Promise<void> {
+    for (const bytes of bytesOf(part)) await this.write(bytes);
+  }
+
+  /** Resolves when all of it is on disk. */
+  async finish(): Promise<void> {
+    await this.write(endRecord());
+    await Promise.race([new Promise<void>((resolve) => this.file.end(resolve)), this.failed]);
+    const handle = await open(this.path, 'r+');
+    try {
+      await handle.sync();
+    } finally {
+      await handle.close();
+    }
+    await syncFolder(dirname(this.path));
+  }
+
+  /** The run has failed: what is there is not whole. */
+  abandon(): void {
+    this.file.destroy();
+  }
+
+  private async write(bytes: Buffer): Promise<void> {
+    if (!this.file.write(bytes)) await Promise.race([once(this.file, 'drain'), this.failed]);
+  }
+}

@@ -1,0 +1,96 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { placeGuest } from '../../guests/core/guest-store.ts';
+import { removeWithVolumes } from '../../guests/core/removal.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { replicationJobs } from '../jobs.ts';
+import { ReplicationScheduler } from '../scheduler.ts';
+import { placeVolumes } from './receive.ts';
+import { readReplica, removeReplica, writeReplica } from './replica.ts';
+
+const volid = 'local:100/vm-100-disk-0.raw';
+const volumes = new Set<string>();
+let services: GuestServices;
+
+beforeEach(async () => {
+  volumes.add(volid);
+  const storage = {
+    remove: async (id: string) => void volumes.delete(id),
+    async info(id: string) {
+      if (!volumes.has(id)) throw new RyokanError('not-found', id);
+    },
+  };
+  const locks = { with: (_name: string, work: () => Promise<void>) => work() };
+  const paths = dataPaths(await mkdtemp('/tmp/ryokan-orphans-'));
+  services = {
+    store: new MemoryStore(),
+    settings: { node: 'pve2' },
+    log: { warn() {} },
+    paths,
+    storage,
+    locks,
+  } as never;
+  await writeReplica(paths, '100-0', { vmid: 100, moments: ['a'], volumes: [volid] });
+});
+afterEach(() => rm(services.paths.root, { recursive: true }));
+
+const addJob = (extra = '') =>
+  services.store.commit(
+    [],
+    [{ path: 'replication.cfg', text: `local: 100-0\n\ttarget pve2\n\tsource pve1\n${extra}` }],
+  );
+
+/** Runs the target's scheduler once and waits until it has dealt with the job and the replica. */
+async function runScheduler(): Promise<void> {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  const scheduler = new ReplicationScheduler({
+    services,
+    isOnline: () => true,
+    hasQuorum: () => true,
+    run: async () => {},
+  });
+  scheduler.open();
+  vi.advanceTimersByTime(5000);
+  scheduler.close();
+  vi.useRealTimers();
+  await vi.waitFor(() => {
+    expect(replicationJobs(services.store)).toEqual([]);
+    expect(readReplica(services.paths, '100-0') ?? { isOrphaned: true }).toHaveProperty('isOrphaned');
+  }, 10_000);
+}
+
+test.each([
+  ['its guest is missing', () => addJob()],
+  ['its job is missing', () => placeGuest(services.store, 'qemu', 'pve1', 100, '', 'test')],
+  ['its job is removed with --keep', () => addJob('\tremove_job local\n')],
+])('keeps a replica when %s', async (_title, prepare) => {
+  await prepare();
+  await runScheduler();
+  expect(volumes).toContain(volid);
+});
+
+test('a later job with the same ID neither overwrites nor removes an orphaned replica', async () => {
+  await runScheduler();
+  const offer = { vmid: 100, volumes: [], hadGuest: true };
+  await expect(placeVolumes(services, '100-0', offer, {} as never)).rejects.toThrow(/last copy/);
+  await removeReplica(services, '100-0');
+  expect(volumes).toContain(volid);
+  volumes.clear();
+  const { replica } = await placeVolumes(services, '100-0', offer, {} as never);
+  expect(replica.moments).toEqual([]);
+});
+
+test('removes the replica of a guest that was destroyed while the target was offline', async () => {
+  await addJob();
+  await placeGuest(services.store, 'qemu', 'pve1', 100, '', 'test');
+  const source = { ...services, settings: { node: 'pve1' } } as never;
+  await removeWithVolumes(source, { type: 'qemu' } as never, 100, new Set(), {
+    undo() {},
+    user: 'test',
+  } as never);
+  await runScheduler();
+  expect(volumes).not.toContain(volid);
+});

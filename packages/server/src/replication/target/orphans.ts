@@ -1,0 +1,60 @@
+/**
+ * Replicas whose job or guest has disappeared without a removal request, for example after a configuration restore. Such a
+ * replica may be the last copy of the guest, so it is kept until the user removes its volumes.
+ */
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
+import { replicationJobs } from '../jobs.ts';
+import { forgetReplica, type Replica, readReplica, replicasHere, writeReplica } from './replica.ts';
+
+/** Marks new orphans, so that a later guest or job with the same ID does not take them for its own replica. */
+export async function markOrphanedReplicas(services: GuestServices): Promise<void> {
+  for (const id of replicasHere(services.paths))
+    await markIfOrphaned(services, id).catch((error: unknown) =>
+      services.log.warn({ job: id, reason: messageOf(error) }, 'a replica could not be checked'),
+    );
+}
+
+export async function markIfOrphaned(services: GuestServices, id: string): Promise<void> {
+  const { paths, locks, log } = services;
+  if (!newOrphan(services, id)) return;
+  await locks.with(`replica-${id}`, async () => {
+    // A migration may have been reversing the job while it held the lock.
+    const replica = newOrphan(services, id);
+    if (!replica) return;
+    await writeReplica(paths, id, { ...replica, isOrphaned: true });
+    log.warn({ job: id, volumes: replica.volumes }, 'keeping a replica whose job or guest is missing');
+  });
+}
+
+function newOrphan({ paths, store, settings: { node } }: GuestServices, id: string): Replica | undefined {
+  const replica = readReplica(paths, id);
+  if (!replica || replica.isOrphaned) return undefined;
+  const owner = guestOwner(store, replica.vmid);
+  // The replica is becoming the guest.
+  if (owner?.node === node) return undefined;
+  const job = replicationJobs(store).find((one) => one.id === id);
+  const hasJob = job !== undefined && (job.target === node || job.source === node);
+  return hasJob && (owner || job.removal) ? undefined : replica;
+}
+
+/** Throws while an orphaned replica of this VMID has volumes. Forgets orphans whose volumes the user has removed. */
+export async function assertNoOrphan(services: GuestServices, vmid: number): Promise<void> {
+  const { paths, settings } = services;
+  for (const id of replicasHere(paths).filter((one) => one.startsWith(`${vmid}-`))) {
+    const replica = readReplica(paths, id);
+    if (!replica?.isOrphaned) continue;
+    for (const volid of replica.volumes)
+      if (await volumeExists(services, volid))
+        throw new RyokanError(
+          'exists',
+          msg(
+            'replication.orphanExists',
+          )`Volume '${volid}' on node '${settings.node}' was kept from an earlier replication job and may be the last copy of its data. If you no longer need it, remove it there with 'pvesm free'`,
+        );
+    await forgetReplica(paths, id);
+  }
+}

@@ -1,0 +1,121 @@
+/** The target's part in the replication of a container: its file trees are brought in line with those of one moment. */
+import type { Server, TLSSocket } from 'node:tls';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { growUnmounted } from '../../guests/lxc/volumes/file-system.ts';
+import { makeTree } from '../../guests/lxc/volumes/volumes.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { withMountedTrees } from '../../transfer/mounted-trees.ts';
+import { receiveTree } from '../../transfer/rsync.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { readLine } from '../lines.ts';
+import { placeVolumes, type ReplicaOffer, type ReplicaVolume } from './receive.ts';
+import { mergeIncrement, withMoment, writeReplica } from './replica.ts';
+import { type ReplicaSnapshot, takeOfCopy } from './snapshots.ts';
+import { withSource } from './source-connection.ts';
+import { forgetState, keepState, keepsStates } from './tree-snapshots.ts';
+
+/** The first line of the target: the snapshots that it has. Older nodes say `ready`. */
+export interface TreesGreeting {
+  readonly snapshots: readonly ReplicaSnapshot[];
+}
+
+/**
+ * The source keeps a connection open for the whole run. When all trees show a snapshot, it names that on it, and at the end the moment that they
+ * show then.
+ */
+export async function receiveTrees(
+  services: GuestServices,
+  job: string,
+  offer: ReplicaOffer,
+  task: TaskContext,
+): Promise<void> {
+  const work = async () => {
+    await mergeIncrement(services, job, task);
+    const { replica, fresh } = await placeVolumes(services, job, offer, task);
+    for (const { volid } of offer.volumes) await demandStates(services, volid);
+    for (const volume of offer.volumes) await prepareTree(services, volume, fresh.includes(volume.key));
+    const isWhole = (replica.unfinished ?? []).length < replica.volumes.length;
+    if (isWhole) await keepState(services, job, replica.volumes);
+    await writeReplica(services.paths, job, { ...replica, trees: 'syncing' });
+    try {
+      const { volumes, snapshots = [], network } = offer;
+      const known = { volumes, snapshots: replica.snapshots ?? [] };
+      const moment = await withSource(services, { job, network }, task, (control, server) =>
+        untilMoment(services, server, control, known, task),
+      );
+      await writeReplica(services.paths, job, {
+        ...withMoment(replica, { moment, snapshots }),
+        trees: 'whole',
+      });
+      await forgetState(services, job, replica.volumes);
+    } catch (error) {
+      await mergeIncrement(services, job, task);
+      throw error;
+    }
+  };
+  await services.locks.with(`replica-${job}`, work, { signal: task.signal });
+}
+
+async function demandStates(services: GuestServices, volid: string): Promise<void> {
+  if (await keepsStates(services, volid)) return;
+  throw new RyokanError(
+    'unsupported',
+    msg(
+      'replication.noStates',
+    )`'${volid}' is on a storage without snapshots. Containers can be replicated between storages with snapshots, such as btrfs, ZFS, LVM-thin and Ceph`,
+  );
+}
+
+/** A new volume gets a file system, one that has become too small grows. */
+async function prepareTree(
+  { storage }: GuestServices,
+  { volid, format, size }: ReplicaVolume,
+  isFresh: boolean,
+): Promise<void> {
+  const isLarger = !isFresh && size > 0 && (await storage.info(volid)).size < size;
+  if (isLarger) await storage.resize(volid, size);
+  if (format !== 'raw') return;
+  if (isFresh) await makeTree(await storage.path(volid), 'raw', []);
+  else if (isLarger) await growUnmounted(await storage.path(volid));
+}
+
+/** Takes in trees, and snapshots of them in between, until the source names the moment that they show. */
+async function untilMoment(
+  services: GuestServices,
+  server: Server,
+  control: TLSSocket,
+  { volumes, snapshots }: { readonly volumes: readonly ReplicaVolume[] } & TreesGreeting,
+  { signal }: TaskContext,
+): Promise<string> {
+  const input = new ByteReader(control);
+  const greeting: TreesGreeting = { snapshots };
+  let answer = JSON.stringify(greeting);
+  for (;;) {
+    const line = await withMountedTrees(services, volumes, async (placeOf) => {
+      const open = new Set<Promise<void>>();
+      const take = (connection: TLSSocket) => {
+        connection.on('error', () => {});
+        const work = receiveTree(connection, placeOf, signal)
+          .catch((error: unknown) => services.log.warn({ error }, 'a tree was not received'))
+          .finally(() => {
+            connection.end();
+            open.delete(work);
+          });
+        open.add(work);
+      };
+      server.on('secureConnection', take);
+      try {
+        control.write(`${answer}\n`);
+        return await readLine(input);
+      } finally {
+        server.off('secureConnection', take);
+        await Promise.all(open);
+      }
+    });
+    if (!line.startsWith('{')) return line;
+    await takeOfCopy(services, JSON.parse(line) as ReplicaSnapshot);
+    answer = 'taken';
+  }
+}

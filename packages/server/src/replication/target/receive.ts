@@ -1,0 +1,268 @@
+/** The target's part in a replication: volumes like those of the source, and what has changed on them. */
+import { once } from 'node:events';
+import type { TLSSocket } from 'node:tls';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
+import type { VolumeFormat } from '../../storage/driver.ts';
+import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { digestedParts, withSize } from '../compared-disk.ts';
+import { type IncrementPart, isMark, readRecords } from '../increment.ts';
+import { readLine } from '../lines.ts';
+import { applyIncrement, fitVolumes } from './apply-increment.ts';
+import { IncrementFile } from './increment-file.ts';
+import { assertNoOrphan } from './orphans.ts';
+import {
+  commitIncrement,
+  isWhole,
+  mergeIncrement,
+  type Replica,
+  readReplica,
+  replicaPaths,
+  withMoment,
+  writeReplica,
+} from './replica.ts';
+import { hasDisk, isSame, type ReplicaSnapshot, removeFromCopy, volumesIn } from './snapshots.ts';
+import { withSource } from './source-connection.ts';
+
+export interface ReplicaVolume {
+  /** `scsi0`; of a volume that only a snapshot has `before-update.scsi1`, and of the memory in it `before-update.vmstate`. */
+  readonly key: string;
+  /** Without the base of a linked clone: the copy is complete in itself. */
+  readonly volid: string;
+  readonly format: VolumeFormat;
+  /** Bytes. */
+  readonly size: number;
+}
+
+export interface ReplicaOffer {
+  readonly vmid: number;
+  readonly volumes: readonly ReplicaVolume[];
+  /** All that the copy is to have, the oldest first. Older nodes send none. */
+  readonly snapshots?: readonly ReplicaSnapshot[];
+  /** This node had the guest before: its volumes are older states of these. */
+  readonly hadGuest: boolean;
+  /** CIDR of the network to use. */
+  readonly network?: string;
+  /** Of a container: its files travel, not its disks. */
+  readonly isContainer?: boolean;
+}
+
+/** The first line of the target: what it has. */
+export interface ReplicaGreeting {
+  readonly moments: readonly string[];
+  /** Keys of disks of which it has nothing. */
+  readonly fresh: readonly string[];
+  /** Keys of disks that show no moment: those, and what an interrupted run has left. Older nodes name none, and have no moments then. */
+  readonly unfinished?: readonly string[];
+  /** Older nodes take none. */
+  readonly snapshots?: readonly ReplicaSnapshot[];
+}
+
+/** How a disk is sent: what has changed since a moment that both know, what differs, all, or nothing, as it never changes. */
+export type SendMode = 'changes' | 'compare' | 'all' | 'kept';
+
+/** The first line of the source. */
+export interface ReplicaHead {
+  readonly moment: string;
+  /** In the order of the offer. */
+  readonly modes: readonly SendMode[];
+  /** Of the disks in the first state that is sent (bytes); absent: those of the offer. */
+  readonly sizes?: readonly number[];
+}
+
+export async function receiveReplica(
+  services: GuestServices,
+  job: string,
+  offer: ReplicaOffer,
+  task: TaskContext,
+): Promise<void> {
+  await services.locks.with(
+    `replica-${job}`,
+    async () => {
+      await mergeIncrement(services, job, task);
+      const { replica, fresh } = await placeVolumes(services, job, offer, task);
+      await withSource(services, { job, network: offer.network }, task, (connection) =>
+        receive(services, job, { offer, replica, fresh }, connection, task),
+      );
+    },
+    { signal: task.signal },
+  );
+}
+
+interface Arrival {
+  readonly offer: ReplicaOffer;
+  readonly replica: Replica;
+  readonly fresh: readonly string[];
+}
+
+/** Volumes that are missing are made; those that the guest no longer has go, and so do its former snapshots. */
+export async function placeVolumes(
+  services: GuestServices,
+  job: string,
+  offer: ReplicaOffer,
+  task: TaskContext,
+): Promise<Omit<Arrival, 'offer'>> {
+  const { vmid, volumes, hadGuest } = offer;
+  const { storage, store, settings, paths } = services;
+  if (guestOwner(store, vmid)?.node === settings.node) throw new Error(`guest ${vmid} belongs to this node`);
+  await assertNoOrphan(services, vmid);
+  const known = readReplica(paths, job);
+  const volids = volumes.map(({ volid }) => volid);
+  const old = (known?.volumes ?? []).filter((volid) => !volids.includes(volid));
+  for (const volid of old) await storage.remove(volid).catch(() => {});
+  const fresh: string[] = [];
+  for (const volume of volumes) {
+    const { key, volid } = volume;
+    if (await volumeExists(services, volid)) {
+      if (known?.volumes.includes(volid) || hadGuest) continue;
+      throw new RyokanError(
+        'exists',
+        msg(
+          'replication.foreignVolume',
+        )`Volume '${volid}' already exists on node '${settings.node}' and is no copy of this guest. Remove or rename it there`,
+      );
+    }
+    await makeVolume(services, offer, volume, task);
+    fresh.push(key);
+  }
+  const replica = replicaFor(offer, known, fresh);
+  await writeReplica(paths, job, replica);
+  for (const { key, volid } of volumes) {
+    const isLeft = replica.unfinished?.includes(volid) && !fresh.includes(key);
+    if (!isLeft && replica.snapshots?.length === known?.snapshots?.length) continue;
+    const isWanted = (name: string) =>
+      replica.snapshots?.some((one) => one.name === name && hasDisk(one, volid));
+    await removeFromCopy(services, volid, (name) => !isWanted(name));
+  }
+  return { replica, fresh };
+}
+
+/** What of a known copy holds for this run. `fresh`: keys of volumes that have just been made. */
+export function replicaFor(
+  { vmid, volumes, snapshots: wanted }: ReplicaOffer,
+  known: Replica | undefined,
+  fresh: readonly string[],
+): Replica {
+  const unfinished = volumes.flatMap(({ key, volid }) =>
+    known && !fresh.includes(key) && isWhole(known, volid) ? [] : [volid],
+  );
+  const before = known?.snapshots ?? [];
+  const snapshots = before.filter(
+    (one) =>
+      wanted?.some((other) => isSame(one, other)) &&
+      !volumesIn(one).some((volid) => unfinished.includes(volid)),
+  );
+  // A snapshot that is older than the copy's moment differs from it in more than what has changed since.
+  const isOld = ({ name, time }: ReplicaSnapshot) =>
+    known?.snapshots === undefined || before.some((one) => one.name === name && one.time === time);
+  const comesAgain = wanted?.some((one) => isOld(one) && !snapshots.some((other) => isSame(one, other)));
+  // Older nodes take a copy with moments for one that has all disks.
+  const isComparable = wanted !== undefined || unfinished.length === 0;
+  return {
+    ...{ vmid, volumes: volumes.map(({ volid }) => volid), unfinished, snapshots },
+    moments: !comesAgain && isComparable ? (known?.moments ?? []) : [],
+  };
+}
+
+async function makeVolume(
+  { storage }: GuestServices,
+  { vmid, snapshots = [] }: ReplicaOffer,
+  { volid, format, size }: ReplicaVolume,
+  task: TaskContext,
+): Promise<void> {
+  const { storage: place, name } = parseVolumeId(volid);
+  // It begins as what it was in its first snapshot.
+  const first = snapshots.flatMap(({ disks }) => disks.filter((disk) => disk.volid === volid))[0];
+  const made = await storage.allocate(place, {
+    ...{ vmid, format, size: first?.size || size },
+    name: name.slice(name.lastIndexOf('/') + 1),
+  });
+  task.log(msg('storage.volumeCreated')`created volume '${made}'`);
+}
+
+async function receive(
+  services: GuestServices,
+  job: string,
+  { offer, replica, fresh }: Arrival,
+  connection: TLSSocket,
+  task: TaskContext,
+): Promise<void> {
+  const { moments, snapshots = [], unfinished = [] } = replica;
+  const volids = offer.volumes.map(({ volid }) => volid);
+  const greeting: ReplicaGreeting = {
+    ...{ moments, fresh, snapshots },
+    unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
+  };
+  connection.write(`${JSON.stringify(greeting)}\n`);
+  const input = new ByteReader(connection);
+  const head = JSON.parse(await readLine(input)) as ReplicaHead;
+  const ends = await fitVolumes(services, volids, head.sizes ?? offer.volumes.map(({ size }) => size));
+  // A volume that is not whole has nothing to protect: what comes for it goes straight there.
+  const isDirect = (volid: string) => unfinished.includes(volid);
+  const file = volids.every(isDirect)
+    ? undefined
+    : new IncrementFile(replicaPaths(services.paths, job).increment);
+  try {
+    const parts = (async function* () {
+      yield* ends;
+      yield* readRecords(input);
+    })();
+    const direct = directParts(parts, volids, isDirect, file);
+    await applyIncrement(services, volids, direct, task, (disks) => {
+      const comparing = sendDigests(connection, disks, head, task.signal);
+      comparing.catch(() => connection.destroy());
+      return comparing;
+    });
+    await file?.finish();
+  } catch (error) {
+    file?.abandon();
+    throw error;
+  }
+  const result = { moment: head.moment, snapshots: offer.snapshots ?? [] };
+  if (file) {
+    await commitIncrement(services.paths, job, { ...result, volumes: volids });
+    await mergeIncrement(services, job, task);
+  } else await writeReplica(services.paths, job, withMoment(replica, result));
+}
+
+/** What goes straight into volumes. All else is put into `file`. */
+export async function* directParts(
+  parts: AsyncIterable<IncrementPart>,
+  volids: readonly string[],
+  isDirect: (volid: string) => boolean,
+  file: Pick<IncrementFile, 'add'> | undefined,
+): AsyncGenerator<IncrementPart> {
+  for await (const part of parts) {
+    if (!isMark(part)) {
+      if (isDirect(volids[part.disk] ?? '')) yield part;
+      else await file?.add(part);
+      continue;
+    }
+    await file?.add(part);
+    const { snapshot, sizes } = part;
+    const disks = snapshot.disks.filter(({ volid }) => isDirect(volid));
+    const own = sizes.map((size, number) => (isDirect(volids[number] ?? '') ? size : 0));
+    if (disks.length > 0) yield { snapshot: { ...snapshot, disks }, sizes: own };
+  }
+}
+
+/** The source compares its disks with these. */
+async function sendDigests(
+  connection: TLSSocket,
+  disks: readonly NbdClient[],
+  { modes, sizes = [] }: ReplicaHead,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const [index, disk] of disks.entries()) {
+    if (modes[index] !== 'compare') continue;
+    for await (const { digest } of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
+      if (!connection.write(digest))
+        await Promise.race([once(connection, 'drain'), once(connection, 'close')]);
+  }
+}

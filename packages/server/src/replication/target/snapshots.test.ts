@@ -1,0 +1,86 @@
+import { expect, it } from 'vitest';
+import { parseConfigFile } from '../../guests/core/config/config-file.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { lostSnapshots } from './promote.ts';
+import type { ReplicaOffer } from './receive.ts';
+import { replicaFor } from './receive.ts';
+import type { Replica } from './replica.ts';
+import { replicaSnapshots } from './snapshots.ts';
+
+const clone = 'local:9000/base-9000-disk-0.qcow2/100/vm-100-disk-0.qcow2';
+const disk = 'local:100/vm-100-disk-0.qcow2';
+const memory = 'local:100/vm-100-state-two.raw';
+const file = parseConfigFile(
+  `parent: two
+scsi0: ${clone},size=2G
+
+[half]
+parent: two
+scsi0: ${clone},size=2G
+snapstate: prepare
+snaptime: 9
+
+[one]
+scsi0: ${clone},size=1G
+snaptime: 7
+
+[two]
+parent: one
+scsi0: ${clone},size=2G
+snaptime: 7
+vmstate: ${memory}
+`,
+  'x',
+);
+const [one, two] = [
+  { name: 'one', time: 7, disks: [{ volid: disk, size: 1024 ** 3 }] },
+  { name: 'two', time: 7, disks: [{ volid: disk, size: 2 * 1024 ** 3 }], memory },
+];
+const volumes = [
+  { key: 'scsi0', volid: disk, format: 'qcow2', size: 2 * 1024 ** 3 },
+  { key: 'two.vmstate', volid: memory, format: 'raw', size: 1024 },
+] as const;
+const offer: ReplicaOffer = { vmid: 100, volumes, snapshots: [one, two], hadGuest: false };
+const copy: Replica = {
+  vmid: 100,
+  moments: ['m'],
+  volumes: [disk, memory],
+  unfinished: [],
+  snapshots: [one, two],
+};
+
+it('knows the snapshots that are whole, the oldest first, by volumes that stand alone', () => {
+  expect(replicaSnapshots(qemuKind, file, () => true)).toEqual([one, two]);
+  expect(replicaSnapshots(qemuKind, file, (volid) => volid === disk)[1]).not.toHaveProperty('memory');
+});
+
+it('keeps what a copy has, and makes nothing of it again', () => {
+  expect(replicaFor(offer, copy, [])).toEqual(copy);
+});
+
+it('protects the disks of a copy while it gets a new volume', () => {
+  const before = { ...copy, volumes: [disk], snapshots: [one] };
+  const now = replicaFor(offer, before, ['two.vmstate']);
+  expect(now).toMatchObject({ unfinished: [memory], snapshots: [one], moments: ['m'] });
+});
+
+it('lets the disks be compared when an old snapshot has to come again', () => {
+  expect(replicaFor(offer, copy, ['two.vmstate'])).toMatchObject({ snapshots: [one], moments: [] });
+  const { snapshots: _none, ...older } = copy;
+  expect(replicaFor(offer, older, [])).toMatchObject({ snapshots: [], moments: [], unfinished: [] });
+  // A new one of the same name is younger than the copy.
+  const again = { ...offer, snapshots: [{ ...one, time: 8 }, two] };
+  expect(replicaFor(again, copy, [])).toMatchObject({ snapshots: [two], moments: ['m'] });
+});
+
+it('takes nothing for whole that an older node has left without a moment', () => {
+  const begun: Replica = { vmid: 100, moments: [], volumes: [disk, memory] };
+  expect(replicaFor(offer, begun, []).unfinished).toEqual([disk, memory]);
+});
+
+it('tells which snapshots a failed node has taken with it', () => {
+  expect(lostSnapshots(qemuKind, file, copy)).toEqual(['half']);
+  const last = { ...copy, snapshots: [one, { ...two, time: 3 }] };
+  expect(lostSnapshots(qemuKind, file, last).sort()).toEqual(['half', 'two']);
+  expect(lostSnapshots(qemuKind, file, { volumes: ['local:100/other.qcow2'] })).toEqual([]);
+});

@@ -1,0 +1,107 @@
+/** Snapshots of a guest, as they are in its copy on another node. */
+import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import { parseSize } from '../../guests/core/config/disk-size.ts';
+import { renameVolumes } from '../../guests/core/copy/volume-switch.ts';
+import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
+import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+
+export interface SnapshotDisk {
+  readonly volid: string;
+  /** Bytes that it had then; 0 where the configuration does not say. */
+  readonly size: number;
+}
+
+export interface ReplicaSnapshot {
+  readonly name: string;
+  /** Seconds since the epoch. Another snapshot may get the same name later. */
+  readonly time: number;
+  readonly disks: readonly SnapshotDisk[];
+  /** Volume with the memory of the guest. */
+  readonly memory?: string;
+}
+
+/** Those that are whole, the oldest first. `has`: whether a volume, named without its base, is in the copy. */
+export function replicaSnapshots(
+  kind: GuestKind,
+  { snapshots }: GuestConfigFile,
+  has: (volid: string) => boolean,
+): ReplicaSnapshot[] {
+  const timeOf = (name: string) => Number(snapshots[name]?.snaptime ?? 0);
+  // Two may be of the same second.
+  const depthOf = (name: string): number => {
+    const seen = new Set<string>();
+    for (let next: string | undefined = name; next !== undefined && !seen.has(next); )
+      next = snapshots[seen.add(next) && next]?.parent;
+    return seen.size;
+  };
+  return Object.keys(snapshots)
+    .filter((name) => snapshots[name]?.snapstate === undefined)
+    .sort((a, b) => timeOf(a) - timeOf(b) || depthOf(a) - depthOf(b))
+    .flatMap((name) => {
+      const section = snapshots[name] ?? {};
+      const disks = disksIn(kind, section).filter(({ volid }) => has(volid));
+      const memory = section.vmstate !== undefined && has(section.vmstate) ? { memory: section.vmstate } : {};
+      return disks.length > 0 ? [{ name, time: timeOf(name), disks, ...memory }] : [];
+    });
+}
+
+/** The disks of a snapshot's section. What is none of a storage is left out: it keeps nobody from starting a guest. */
+export const disksIn = (kind: GuestKind, section: ConfigProperties): SnapshotDisk[] =>
+  Object.entries(section).flatMap(([key, text]) => {
+    const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
+    if (volid === undefined) return [];
+    const size = /(?:^|,)size=([^,]+)/.exec(text)?.[1];
+    return [{ volid: withoutBase(volid), size: parseSize(size ?? '') ?? 0 }];
+  });
+
+export const volumesIn = ({ disks, memory }: ReplicaSnapshot): string[] => [
+  ...disks.map(({ volid }) => volid),
+  ...(memory === undefined ? [] : [memory]),
+];
+
+export const hasDisk = (snapshot: ReplicaSnapshot, volid: string): boolean =>
+  snapshot.disks.some((disk) => disk.volid === volid);
+
+/** Is it the same one, of the same volumes? */
+export const isSame = (one: ReplicaSnapshot, other: ReplicaSnapshot): boolean =>
+  one.name === other.name &&
+  one.time === other.time &&
+  volumesIn(one).sort().join() === volumesIn(other).sort().join();
+
+/** Takes it of the volumes that do not have it yet. Nobody may have them open. */
+export async function takeOfCopy(services: GuestServices, { name, disks }: ReplicaSnapshot): Promise<void> {
+  for (const { volid } of disks) {
+    if (await hasSnapshot(services, volid, name)) continue;
+    const { driver, name: volume } = await driverOf(services, volid);
+    await driver.snapshotCreate(volume, name);
+  }
+}
+
+/** Removes snapshots of a volume. No error when it is gone. */
+export async function removeFromCopy(
+  services: GuestServices,
+  volid: string,
+  isGone: (snapshot: string) => boolean,
+): Promise<void> {
+  if (!(await volumeExists(services, volid))) return;
+  const { driver, name } = await driverOf(services, volid);
+  const { format } = await driver.info(name);
+  if (!driver.capabilities.snapshot.includes(format)) return;
+  for (const snapshot of await driver.snapshotList(name))
+    if (isGone(snapshot)) await driver.snapshotDelete(name, snapshot);
+}
+
+/** The configuration with the names that volumes of a copy have on this node: a linked clone may be complete in itself here. */
+export async function namedAsHere(
+  { storage }: Pick<GuestServices, 'storage'>,
+  kind: GuestKind,
+  file: GuestConfigFile,
+  volids: readonly string[],
+): Promise<GuestConfigFile> {
+  const names = new Map<string, string>();
+  for (const volid of volids.map(withoutBase)) names.set(volid, (await storage.info(volid)).volid);
+  return renameVolumes(kind, file, (volid) => names.get(withoutBase(volid)) ?? volid);
+}

@@ -1,0 +1,41 @@
+/** The connection by which the other node sends the copy of a guest. */
+import { once } from 'node:events';
+import type { Server, TLSSocket } from 'node:tls';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { listenForNode } from '../../storage/streams/node-stream.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { announceLanding, removeLanding } from '../../transfer/endpoint-file.ts';
+import { addressFor } from '../../transfer/source-node.ts';
+import { withTimeLimit } from '../../util/timeout.ts';
+
+/** How long the source may take until it connects (ms). */
+const patience = 60_000;
+
+export const landingName = (job: string): string => `replica-${job}`;
+
+/** Waits for the source, and gives `work` its first connection. Further ones come to the server. An end of the task ends both. */
+export async function withSource<T>(
+  services: GuestServices,
+  { job, network }: { readonly job: string; readonly network?: string | undefined },
+  task: TaskContext,
+  work: (connection: TLSSocket, server: Server) => Promise<T>,
+): Promise<T> {
+  const { server, address } = await listenForNode(addressFor(services, network));
+  try {
+    announceLanding(services.paths, landingName(job), address);
+    const signal = withTimeLimit(task.signal, patience);
+    const [connection] = (await once(server, 'secureConnection', { signal })) as [TLSSocket];
+    connection.on('error', () => {});
+    const abort = () => connection.destroy();
+    task.signal.addEventListener('abort', abort);
+    try {
+      return await work(connection, server);
+    } finally {
+      task.signal.removeEventListener('abort', abort);
+      connection.destroy();
+    }
+  } finally {
+    removeLanding(services.paths, landingName(job));
+    server.close();
+  }
+}

@@ -1,0 +1,209 @@
+/**
+ * The other nodes of the cluster as they show themselves: each over a stream of its own (node-feed.ts), so that a slow
+ * or dead one holds up nobody. A node that is silent for `silence` counts as offline.
+ */
+import { messageOf } from '@ryokan/api/errors.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
+import { rootUser } from '../access/user-config.ts';
+import { hasFeature } from '../cluster/features.ts';
+import type { Membership } from '../cluster/membership.ts';
+import type { Passes, PassHolder } from '../cluster/rpc/forwarding-token.ts';
+import { type OnMessage, readNodeStream } from '../cluster/rpc/node-stream.ts';
+import type { Logger } from '../host/log.ts';
+import { type NodeIdentity, passHeader } from '../host/net/peer-https-agent.ts';
+import { recordUnexpected } from '../host/unexpected-errors.ts';
+import type { TaskRow } from '../tasks/tasks.ts';
+import { type EventHub, taskEvent } from './events.ts';
+import type { NodeNews } from './node-feed.ts';
+import { type OfflineReason, offlineReason } from './offline-reason.ts';
+import { olderNodeUrl, pollOlderNode } from './older-node.ts';
+import type { ResourceTable } from './resources.ts';
+
+/** Milliseconds without a word after which a node is shown as offline: people see it within 5 s. */
+const silence = 3500;
+/** Milliseconds between two looks at who is silent, and between two attempts to reach a node. */
+const every = 500;
+/** On whose behalf this node asks the others. */
+const thisNode: PassHolder = { user: rootUser, remote: '' };
+/** Tasks of each node that are kept. */
+const keptTasks = 50;
+
+export interface PeersParts {
+  readonly membership: Membership;
+  readonly passes: Passes;
+  readonly resources: ResourceTable;
+  readonly events: EventHub;
+  readonly node: string;
+  readonly identity: NodeIdentity;
+  readonly log: Logger;
+}
+
+interface Peer {
+  readonly end: AbortController;
+  /** Milliseconds since the epoch. */
+  heard: number;
+  /** `new`: not heard of yet, and not given up either. */
+  state: 'new' | 'online' | 'offline';
+  reason: OfflineReason;
+  /** By UPID, in the order of their last change. */
+  readonly tasks: Map<string, TaskRow>;
+}
+
+export class Peers {
+  private readonly peers = new Map<string, Peer>();
+  private timer: NodeJS.Timeout | undefined;
+  private lastLook = Date.now();
+
+  constructor(private readonly parts: PeersParts) {}
+
+  open(): void {
+    this.timer = setInterval(() => this.look(), every).unref();
+    this.look();
+  }
+
+  close(): void {
+    clearInterval(this.timer);
+    for (const { end } of this.peers.values()) end.abort();
+    this.peers.clear();
+  }
+
+  isOnline(node: string): boolean {
+    return node === this.parts.node || this.peers.get(node)?.state === 'online';
+  }
+
+  /** Names of the members that do not answer. */
+  offline(): string[] {
+    return Object.keys(this.parts.membership.members?.nodes ?? {}).filter((node) => !this.isOnline(node));
+  }
+
+  /** Recent tasks of the other nodes. */
+  tasks(): TaskRow[] {
+    return [...this.peers.values()].flatMap(({ tasks }) => [...tasks.values()]);
+  }
+
+  /**
+   * The log of a task of another node as it grows, as `caller` may see it: `onLines` gets what the event `log` carries.
+   * Undefined when the task is not one of another node.
+   */
+  followLog(upid: string, caller: PassHolder, onLines: (data: unknown) => void): (() => void) | undefined {
+    const node = parseUpid(upid)?.node ?? '';
+    if (!this.peers.has(node)) return undefined;
+    const end = new AbortController();
+    const url = `/api2/json/cluster/events?task=${encodeURIComponent(upid)}`;
+    this.read(node, url, caller, { silence: 60_000, signal: end.signal }, (type, data) => {
+      if (type === 'log') onLines(JSON.parse(data));
+    }).catch((error: unknown) => {
+      if (!end.signal.aborted)
+        this.parts.log.info({ node, upid, reason: messageOf(error) }, 'a task is no longer followed');
+    });
+    return () => end.abort();
+  }
+
+  /** The present members of the cluster, and those that have been silent for too long. */
+  private look(): void {
+    const { membership, resources, node: self } = this.parts;
+    const nodes = Object.keys(membership.members?.nodes ?? {}).filter((node) => node !== self);
+    for (const [node, { end }] of this.peers) {
+      if (nodes.includes(node)) continue;
+      end.abort();
+      this.peers.delete(node);
+    }
+    resources.keepNodes(new Set(nodes));
+    const now = Date.now();
+    // This process itself stood still: nobody was silent meanwhile.
+    const late = Math.max(0, now - this.lastLook - 2 * every);
+    this.lastLook = now;
+    for (const node of nodes) {
+      const peer = this.peers.get(node) ?? this.add(node);
+      peer.heard += late;
+      if (peer.state !== 'offline' && now - peer.heard > silence) this.lose(node, peer);
+    }
+  }
+
+  private add(node: string): Peer {
+    const peer: Peer = {
+      end: new AbortController(),
+      ...{ heard: Date.now(), state: 'new', reason: 'silent', tasks: new Map() },
+    };
+    this.peers.set(node, peer);
+    this.follow(node, peer).catch((error: unknown) => recordUnexpected(error, `the stream of ${node}`));
+    return peer;
+  }
+
+  private lose(node: string, peer: Peer): void {
+    peer.state = 'offline';
+    this.parts.log.warn({ node, reason: peer.reason }, 'a node does not answer');
+    this.parts.resources.setOffline(node, peer.reason);
+  }
+
+  /** Reads the node's stream, and again after each end, until it leaves the cluster. */
+  private async follow(node: string, peer: Peer): Promise<void> {
+    const { signal } = peer.end;
+    const url = `/api2/json/nodes/${node}/news`;
+    while (!signal.aborted) {
+      const reason = await (this.isOlder(node)
+        ? this.poll(node, peer)
+        : this.read(node, url, thisNode, { silence, signal }, (_, data) =>
+            this.take(node, peer, JSON.parse(data) as NodeNews),
+          )
+      ).catch((error: unknown) => error);
+      if (signal.aborted) return;
+      const next = offlineReason(reason);
+      if (peer.state === 'offline' && next !== peer.reason) this.parts.resources.setOffline(node, next);
+      peer.reason = next;
+      await new Promise((resolve) => setTimeout(resolve, every));
+    }
+  }
+
+  private isOlder(node: string): boolean {
+    const member = this.parts.membership.members?.nodes[node];
+    return member !== undefined && !hasFeature(member, 'news');
+  }
+
+  private async poll(node: string, peer: Peer): Promise<void> {
+    const { membership, passes, identity } = this.parts;
+    const member = membership.members?.nodes[node];
+    if (!member) return;
+    const url = olderNodeUrl(node);
+    await pollOlderNode(
+      member,
+      { url, identity, signal: peer.end.signal },
+      () => ({ [passHeader]: passes.issue(node, thisNode, 'GET', url) }),
+      () => this.isOlder(node),
+      (news) => this.take(node, peer, news),
+    );
+  }
+
+  private take(node: string, peer: Peer, { all, rows, removed, tasks }: NodeNews): void {
+    const { resources, events, log } = this.parts;
+    peer.heard = Date.now();
+    if (peer.state === 'offline') log.info({ node }, 'a node answers again');
+    peer.state = 'online';
+    if (all) resources.setNode(node, rows);
+    else resources.changeNode(node, rows, removed);
+    for (const task of tasks) {
+      const known = peer.tasks.get(task.upid);
+      peer.tasks.delete(task.upid);
+      peer.tasks.set(task.upid, task);
+      if (events.active && !(known && all)) events.publish(taskEvent(task));
+    }
+    for (const upid of peer.tasks.keys()) {
+      if (peer.tasks.size <= keptTasks) break;
+      peer.tasks.delete(upid);
+    }
+  }
+
+  private async read(
+    node: string,
+    url: string,
+    caller: PassHolder,
+    patience: { readonly silence: number; readonly signal: AbortSignal },
+    onMessage: OnMessage,
+  ): Promise<never> {
+    const { membership, passes, identity } = this.parts;
+    const member = membership.members?.nodes[node];
+    if (!member) throw new Error('it is not part of the cluster');
+    const headers = { [passHeader]: passes.issue(node, caller, 'GET', url) };
+    return readNodeStream(member, { url, headers, identity, ...patience }, onMessage);
+  }
+}

@@ -1,0 +1,105 @@
+import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { changeApprovals, readApprovals } from '../config-store/documents/approvals.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import {
+  demandGuestFolder,
+  demandStorageFolders,
+  demandVolumeOutsideState,
+  type FolderContext,
+  grantGuestFolder,
+  grantStorageFolders,
+  isAboveState,
+} from './allowed-directories.ts';
+
+let root: string;
+let context: FolderContext;
+const storage = (path: string, contentDirs?: string) => ({
+  storage: 'extra',
+  type: 'dir',
+  properties: { path, ...(contentDirs === undefined ? {} : { 'content-dirs': contentDirs }) },
+});
+
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), 'ryokan-folders-'));
+  const state = join(root, 'state');
+  await mkdir(join(state, 'storage'), { recursive: true });
+  await mkdir(join(state, 'pki'));
+  context = { store: new MemoryStore(), paths: { root: state, storage: join(state, 'storage') } };
+  await changeApprovals(context.store, 'upgrade', (all) => all);
+});
+afterEach(() => rm(root, { recursive: true }));
+
+const outcome = (work: Promise<unknown>) =>
+  work.then(
+    () => 'ok',
+    (error: Error) => (/data of this node/.test(error.message) ? 'state' : 'closed'),
+  );
+const define = (path: string, dirs?: string, author = 'admin@pve') =>
+  outcome(grantStorageFolders(context, storage(path, dirs), author));
+
+describe('storages', () => {
+  it('use folders below the open roots, and those that root@pam has defined', async () => {
+    expect(await define('/mnt/ryokan-none')).toBe('ok');
+    expect(await define(join(context.paths.storage, 'sub'))).toBe('ok');
+    const own = join(root, 'own');
+    expect(await define(own)).toBe('closed');
+    expect(await define(own, undefined, 'root@pam')).toBe('ok');
+    expect(Object.keys(readApprovals(context.store)?.storageFolders ?? {})).toEqual([own]);
+    expect(await define(join(own, 'part'))).toBe('ok');
+    expect(await outcome(demandStorageFolders(context, storage(own)))).toBe('ok');
+  });
+
+  it.each(['admin@pve', 'root@pam'])(
+    'never lead into the state of the node, for %s either',
+    async (author) => {
+      expect(await define(join(root, 'state/pki'), undefined, author)).toBe('state');
+      expect(await define(root, 'snippets=state/pki', author)).toBe('state');
+      expect(await define(root, 'images=state', author)).toBe('state');
+      await symlink(join(root, 'state'), join(context.paths.storage, 'link'));
+      expect(await define(join(context.paths.storage, 'link'), undefined, author)).toBe('state');
+      expect(await define(context.paths.storage, 'iso=link/pki', author)).toBe('state');
+    },
+  );
+
+  it('are judged again when they are used: a folder may have become a link', async () => {
+    const path = join(context.paths.storage, 'sub');
+    expect(await define(path)).toBe('ok');
+    await symlink(root, path);
+    expect(await outcome(demandStorageFolders(context, storage(path)))).toBe('closed');
+    await rm(path);
+    // A link to what does not exist yet leads there all the same.
+    await symlink(join(root, 'state/new'), path);
+    expect(await outcome(demandStorageFolders(context, storage(path)))).toBe('state');
+  });
+
+  it('above the state of the node are possible for root@pam; no volume of theirs leads into it', async () => {
+    expect(await define(root, undefined, 'root@pam')).toBe('ok');
+    expect(await isAboveState(context, root)).toBe(true);
+    await mkdir(join(root, 'snippets'));
+    await symlink('../state/pki', join(root, 'snippets/key'));
+    expect(await outcome(demandVolumeOutsideState(context, join(root, 'snippets/key')))).toBe('state');
+    expect(await outcome(demandVolumeOutsideState(context, join(root, 'snippets/other')))).toBe('ok');
+  });
+});
+
+describe('directory mappings and mount points', () => {
+  const map = (path: string, author = 'admin@pve') => outcome(grantGuestFolder(context, path, author));
+
+  it('use folders below the open roots that hold no volumes, and those that root@pam has defined', async () => {
+    expect(await map('/srv/ryokan-none')).toBe('ok');
+    expect(await map('/etc')).toBe('closed');
+    expect(await map(context.paths.storage)).toBe('closed');
+    const text = 'dir: pool\n\tpath /mnt/ryokan-none/pool\n';
+    await context.store.commit([], [{ path: 'storage.cfg', text }]);
+    for (const path of ['', '/pool', '/pool/images/100'])
+      expect(await map(`/mnt/ryokan-none${path}`)).toBe('closed');
+    expect(await map('/mnt/ryokan-none/pool/documents')).toBe('ok');
+    expect(await map(root, 'root@pam')).toBe('state');
+    await mkdir(join(root, 'own'));
+    expect(await map(join(root, 'own'), 'root@pam')).toBe('ok');
+    expect(await demandGuestFolder(context, join(root, 'own'))).toBe(join(root, 'own'));
+  });
+});

@@ -1,0 +1,155 @@
+/** A backup that is sent to a Proxmox Backup Server. What the server has of the last one is not sent again. */
+import { randomUUID } from 'node:crypto';
+import { encodeBlob } from '../blob.ts';
+import type { DataKey } from '../data-key.ts';
+import type { NewBackup, NewIndex } from '../datastore.ts';
+import { type DynamicIndex, digestsIn, type FixedIndex, sha256 } from '../index-file.ts';
+import {
+  addMasterBlob,
+  decodeManifest,
+  demandIndex,
+  encodeManifest,
+  entryOf,
+  keyFor,
+  type Manifest,
+  type ManifestEntry,
+  type ManifestOf,
+  manifestFile,
+  newManifest,
+} from '../manifest.ts';
+import { snapshotTime } from '../snapshots.ts';
+import type { ServerSession } from './session.ts';
+
+/** Digests in one request: its body may have half a MiB. */
+const digestsAtOnce = 2048;
+/** In the manifest, beside what the server keeps there itself. */
+const uuidField = 'ryokan-uuid';
+
+export class NewServerBackup implements NewBackup {
+  readonly uuid = randomUUID().replaceAll('-', '');
+  private readonly files: ManifestEntry[] = [];
+  /** Chunks that indexes of this backup may name. */
+  private readonly known = new Set<string>();
+  private readonly sending = new Map<string, Promise<number>>();
+  private last: Promise<Manifest | undefined> | undefined;
+
+  constructor(
+    private readonly session: ServerSession,
+    private readonly wish: Pick<ManifestOf, 'type' | 'vmid' | 'time'>,
+    private readonly key: DataKey | undefined,
+    readonly lastName: string | undefined,
+  ) {}
+
+  get name(): string {
+    return `${this.wish.type}/${this.wish.vmid}/${snapshotTime(this.wish.time)}`;
+  }
+
+  get vmid(): number {
+    return Number(this.wish.vmid);
+  }
+
+  async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {
+    this.last ??= this.download(manifestFile).then(
+      (blob) => decodeManifest(blob, this.key),
+      () => undefined,
+    );
+    const last = await this.last;
+    const mode = this.key ? 'encrypt' : 'none';
+    const entry = last?.files.find((one) => one.filename === filename);
+    if (!last || entry?.['crypt-mode'] !== mode) return undefined;
+    if (this.key && last.unprotected?.['key-fingerprint'] !== this.key.fingerprint) return undefined;
+    // With this download, the server allows its chunks to be named again.
+    const file = demandIndex(last.files, filename, await this.download(filename));
+    for (const digest of digestsIn(file)) this.known.add(digest.toString('hex'));
+    // Backups of other programs have none, and then no bitmap of a guest fits.
+    return { file, uuid: String(last.unprotected?.[uuidField] ?? '') };
+  }
+
+  async addBlob(name: string, data: Buffer): Promise<void> {
+    const filename = `${name}.blob`;
+    const blob = await encodeBlob(data, keyFor(name, this.key));
+    await this.sendBlob(filename, blob);
+    this.note(filename, blob.length, sha256(blob).toString('hex'));
+  }
+
+  async beginIndex(name: string, size?: number): Promise<NewIndex> {
+    const kind = size === undefined ? 'dynamic' : 'fixed';
+    const filename = `${name}.${size === undefined ? 'didx' : 'fidx'}`;
+    const query = { 'archive-name': filename, size };
+    const writer = await this.session.change<number>('POST', `${kind}_index`, { query });
+    return {
+      key: this.key,
+      reuse: async (digest) => this.known.has(digest),
+      insert: (digest, content) => this.sendOnce(digest, () => this.sendChunk(kind, writer, digest, content)),
+      finish: async (index) => {
+        await this.append(kind, writer, index);
+        this.note(filename, index.size, index.checksum());
+      },
+    };
+  }
+
+  async finish(): Promise<void> {
+    await addMasterBlob(this, this.key);
+    const unprotected = { [uuidField]: this.uuid };
+    const manifest = newManifest({ ...this.wish, files: this.files, key: this.key, unprotected });
+    await this.sendBlob(manifestFile, await encodeManifest(manifest));
+    await this.session.change('POST', 'finish');
+  }
+
+  close(): void {
+    this.session.close();
+  }
+
+  private download(filename: string): Promise<Buffer> {
+    return this.session.get('previous', { 'archive-name': filename });
+  }
+
+  private async sendBlob(filename: string, blob: Buffer): Promise<void> {
+    const query = { 'file-name': filename, 'encoded-size': blob.length };
+    await this.session.change('POST', 'blob', { query, body: blob });
+  }
+
+  /** Several parts of a disk may hold the same. */
+  private sendOnce(digest: string, send: () => Promise<number>): Promise<number> {
+    const underWay = this.sending.get(digest);
+    if (underWay) return underWay.then(() => 0);
+    const sent = send().finally(() => this.sending.delete(digest));
+    this.sending.set(digest, sent);
+    return sent;
+  }
+
+  private async sendChunk(kind: string, wid: number, digest: string, content: Buffer): Promise<number> {
+    const blob = await encodeBlob(content, this.key);
+    const query = { wid, digest, size: content.length, 'encoded-size': blob.length };
+    await this.session.change('POST', `${kind}_chunk`, { query, body: blob });
+    this.known.add(digest);
+    return blob.length;
+  }
+
+  /** Names the chunks with the places at which they begin. */
+  private async append(kind: string, wid: number, index: FixedIndex | DynamicIndex): Promise<void> {
+    const digests: string[] = [];
+    const offsets: number[] = [];
+    let count = 0;
+    const send = async () => {
+      if (digests.length === 0) return;
+      const json = { wid, 'digest-list': digests, 'offset-list': offsets };
+      await this.session.change('PUT', `${kind}_index`, { json });
+      count += digests.length;
+      digests.length = 0;
+      offsets.length = 0;
+    };
+    for (const { digest, offset } of index.places()) {
+      digests.push(digest.toString('hex'));
+      offsets.push(offset);
+      if (digests.length === digestsAtOnce) await send();
+    }
+    await send();
+    const query = { wid, 'chunk-count': count, size: index.size, csum: index.checksum() };
+    await this.session.change('POST', `${kind}_close`, { query });
+  }
+
+  private note(filename: string, size: number, csum: string): void {
+    this.files.push(entryOf(filename, size, csum, this.key));
+  }
+}

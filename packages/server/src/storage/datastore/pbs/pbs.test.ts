@@ -1,0 +1,168 @@
+/** Backups to and from a backup server that keeps to the protocol of Proxmox Backup Server; see server-testbed.ts. */
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { run } from '../../../host/process/exec.ts';
+import { copyBackup } from '../copy.ts';
+import { DataKey } from '../data-key.ts';
+import { addChunk, addZeros, type NewBackup } from '../datastore.ts';
+import { FolderDatastore } from '../folder-datastore.ts';
+import { chunkSize, DynamicIndex, FixedIndex } from '../index-file.ts';
+import { BackupServerApi, type BackupServerLogin } from './api.ts';
+import { ServerDatastore } from './server-datastore.ts';
+import { TestBackupServer, type TestCredentials } from './server-testbed.ts';
+
+let credentials: TestCredentials;
+let server: TestBackupServer;
+beforeAll(async () => {
+  const folder = await mkdtemp('/tmp/ryokan-certificate-');
+  const [key, cert] = [join(folder, 'key'), join(folder, 'cert')];
+  const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1'];
+  await run('openssl', [
+    ...['req', '-x509', '-nodes', '-subj', '/CN=backup', '-days', '2', ...curve],
+    ...['-keyout', key, '-out', cert],
+  ]);
+  credentials = { key: await readFile(key, 'utf8'), cert: await readFile(cert, 'utf8') };
+  await rm(folder, { recursive: true });
+});
+beforeEach(async () => {
+  await server?.close();
+  server = await TestBackupServer.start(credentials);
+});
+afterAll(() => server?.close());
+
+interface Wish {
+  readonly login?: BackupServerLogin;
+  readonly fingerprint?: string | undefined;
+  readonly key?: DataKey;
+}
+
+function datastore({ login, key, ...wish }: Wish = {}): ServerDatastore {
+  const fingerprint = 'fingerprint' in wish ? wish.fingerprint : server.fingerprint;
+  const api = new BackupServerApi(
+    { server: '127.0.0.1', port: server.port, fingerprint },
+    login ?? { username: server.token, password: server.secret },
+  );
+  return new ServerDatastore(api, { store: 'store', key });
+}
+
+/** Of two and a bit chunks: data, zeros, data. */
+const disk = (content: string) => [
+  Buffer.alloc(chunkSize, content),
+  undefined,
+  Buffer.from(`the end ${content}`),
+];
+
+async function fill(backup: NewBackup, contents: readonly (Buffer | undefined)[]): Promise<void> {
+  const size = 2 * chunkSize + (contents[2]?.length ?? 0);
+  const target = await backup.beginIndex('drive-scsi0.img', size);
+  const index = new FixedIndex(size);
+  const put = async (chunk: number) => {
+    const content = contents[chunk];
+    const added = await (content ? addChunk(target, content) : addZeros(target, chunkSize));
+    index.set(chunk, added.digest);
+  };
+  await Promise.all([0, 1, 2].map(put));
+  await target.finish(index);
+  await backup.addBlob('qemu-server.conf', Buffer.from('name: demo\n'));
+  const files = await backup.beginIndex('root.tar');
+  const stream = new DynamicIndex();
+  for (const text of ['one', 'two'])
+    stream.add((await addChunk(files, Buffer.from(text))).digest, text.length);
+  await files.finish(stream);
+  await backup.finish();
+  backup.close();
+}
+
+test.each([undefined, DataKey.create()])('what is sent comes back, and is not sent again', async (key) => {
+  const store = datastore(key ? { key } : {});
+  const first = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
+  expect(await first.previous('drive-scsi0.img.fidx')).toBeUndefined();
+  await fill(first, disk('a'));
+  expect(server.uploads).toBe(5);
+  const second = await store.begin({ type: 'vm', vmid: 100, time: 1_600_000_000 });
+  expect(second.name).toBe('vm/100/2023-11-14T22:13:21Z');
+  expect(await second.previous('drive-scsi0.img.fidx')).toMatchObject({ uuid: first.uuid });
+  expect(await second.previous('root.tar.didx')).toBeDefined();
+  await fill(second, [Buffer.alloc(chunkSize, 'b'), ...disk('a').slice(1)]);
+  expect(server.uploads).toBe(6);
+  expect(await store.list(100)).toMatchObject([{ name: first.name }, { name: second.name }]);
+  const backup = await store.open(second.name);
+  expect((await backup.blob('qemu-server.conf'))?.toString()).toBe('name: demo\n');
+  expect(await backup.blob('fw.conf')).toBeUndefined();
+  const index = FixedIndex.decode(await backup.index('drive-scsi0.img.fidx'));
+  expect((await backup.chunk(index.digest(0).toString('hex'))).equals(Buffer.alloc(chunkSize, 'b'))).toBe(
+    true,
+  );
+  expect(index.zeroDigests(backup).has(index.digest(1).toString('hex'))).toBe(true);
+  // A guest that runs on its backup survives a restart of the server.
+  server.dropConnections();
+  await expect
+    .poll(() => backup.chunk(index.digest(2).toString('hex')).then(String, () => ''), { timeout: 5000 })
+    .toBe('the end a');
+  backup.close();
+});
+
+test('an unfinished backup is gone with its connection, and the next one can begin', async () => {
+  const store = datastore();
+  const lost = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
+  await expect(store.begin({ type: 'vm', vmid: 100, time: 1_700_000_001 })).rejects.toThrow(/another backup/);
+  lost.close();
+  await expect.poll(() => server.snapshots.length).toBe(0);
+  await fill(await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 }), disk('a'));
+  const [made] = await store.list();
+  await store.setNotes(made?.name ?? '', '日本語');
+  await store.protect(made?.name ?? '', true);
+  await store.writeLog(made?.name ?? '', 'all went well');
+  expect(await store.list()).toMatchObject([{ notes: '日本語', protected: true }]);
+  await expect(store.remove(made?.name ?? '')).rejects.toThrow(/protected/);
+  await store.protect(made?.name ?? '', false);
+  await store.remove(made?.name ?? '');
+  expect(await store.list()).toEqual([]);
+});
+
+test('a copy in another datastore holds the same, encrypted there with another key', async () => {
+  const folder = await mkdtemp('/tmp/ryokan-copy-');
+  try {
+    const store = datastore();
+    await fill(await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 }), disk('a'));
+    const key = DataKey.create();
+    const options = { signal: new AbortController().signal, onProgress: () => {} };
+    const name = 'vm/100/2023-11-14T22:13:20Z';
+    const sealed = new FolderDatastore(folder, { key });
+    const copy = await sealed.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
+    expect(await copyBackup(await store.open(name), copy, options)).toBeGreaterThan(0);
+    // And back to a server that has all of it already.
+    const again = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_005 });
+    const uploads = server.uploads;
+    expect(await copyBackup(await sealed.open(name), again, options)).toBe(0);
+    expect(server.uploads).toBe(uploads);
+    const backup = await store.open(again.name);
+    const index = FixedIndex.decode(await backup.index('drive-scsi0.img.fidx'));
+    expect(String(await backup.chunk(index.digest(2).toString('hex')))).toBe('the end a');
+    const files = DynamicIndex.decode(await backup.index('root.tar.didx'));
+    expect([...files].map(({ length }) => length)).toEqual([3, 3]);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+});
+
+test('a password is as good as a token; another certificate or a wrong secret ends it', async () => {
+  const { user: username, password } = server;
+  const byPassword = datastore({ login: { username, password } });
+  for (let count = 0; count < 2; count++) {
+    await byPassword.keepFile('ryokan-node-pve1.sealed', Buffer.alloc(5_000_000, 'x'));
+    await sleep(1000);
+  }
+  expect(server.snapshots.map(({ type, id }) => `${type}/${id}`)).toEqual([
+    ...['host/ryokan-node-pve1', 'host/ryokan-node-pve1'],
+  ]);
+  expect(await byPassword.list()).toEqual([]);
+  await fill(await byPassword.begin({ type: 'ct', vmid: 101, time: 1_700_000_000 }), disk('a'));
+  await byPassword.remove('ct/101/2023-11-14T22:13:20Z');
+  await expect(datastore({ login: { username, password: 'other' } }).status()).rejects.toThrow(/login/);
+  await expect(datastore({ fingerprint: undefined }).status()).rejects.toThrow(/not trusted.*fingerprint/);
+  const other = server.fingerprint.replace(/^../, (first) => (first === '00' ? '11' : '00'));
+  await expect(datastore({ fingerprint: other }).status()).rejects.toThrow(/expected/);
+});

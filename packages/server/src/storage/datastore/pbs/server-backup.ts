@@ -1,0 +1,81 @@
+/** A backup that is read from a Proxmox Backup Server. */
+import { decodeBlob } from '../blob.ts';
+import { openChunk } from '../chunk-store.ts';
+import type { DataKey } from '../data-key.ts';
+import type { StoredBackup } from '../datastore.ts';
+import { zeroNames } from '../folder-datastore.ts';
+import { decodeManifest, demandIndex, type ManifestEntry, manifestFile } from '../manifest.ts';
+import type { ServerSession } from './session.ts';
+
+export class ServerBackup implements StoredBackup {
+  /** The server gives only chunks of indexes that this session has read. */
+  private readonly indexes = new Set<string>();
+
+  private constructor(
+    private session: ServerSession,
+    private readonly connect: () => Promise<ServerSession>,
+    readonly name: string,
+    readonly files: readonly ManifestEntry[],
+    readonly key: DataKey | undefined,
+  ) {}
+
+  static async open(
+    connect: () => Promise<ServerSession>,
+    name: string,
+    key: DataKey | undefined,
+  ): Promise<ServerBackup> {
+    const session = await connect();
+    try {
+      const blob = await session.get('download', { 'file-name': manifestFile });
+      const { files } = await decodeManifest(blob, key);
+      return new ServerBackup(session, connect, name, files, key);
+    } catch (error) {
+      session.close();
+      throw error;
+    }
+  }
+
+  async blob(name: string): Promise<Buffer | undefined> {
+    const filename = `${name}.blob`;
+    if (!this.files.some((one) => one.filename === filename)) return undefined;
+    return decodeBlob(await this.get('download', { 'file-name': filename }), this.key);
+  }
+
+  async index(filename: string): Promise<Buffer> {
+    const isThere = this.files.some((one) => one.filename === filename);
+    const file = isThere ? await this.get('download', { 'file-name': filename }) : undefined;
+    this.indexes.add(filename);
+    return demandIndex(this.files, filename, file);
+  }
+
+  async chunk(digest: string, memory?: Buffer): Promise<Buffer> {
+    return openChunk(await this.get('chunk', { digest }), digest, this.key, memory);
+  }
+
+  zeros(length: number): readonly string[] {
+    return zeroNames(length, this.key);
+  }
+
+  close(): void {
+    this.session.close();
+  }
+
+  /** A guest may run on this backup for hours: a connection that broke meanwhile is made again. */
+  private async get(call: string, query: Readonly<Record<string, string>>): Promise<Buffer> {
+    if (this.session.isClosed) await this.reconnect();
+    return this.session.get(call, query);
+  }
+
+  private reconnecting: Promise<void> | undefined;
+
+  private reconnect(): Promise<void> {
+    this.reconnecting ??= (async () => {
+      const session = await this.connect();
+      for (const index of this.indexes) await session.get('download', { 'file-name': index });
+      this.session = session;
+    })().finally(() => {
+      this.reconnecting = undefined;
+    });
+    return this.reconnecting;
+  }
+}

@@ -1,0 +1,195 @@
+/** A datastore of a Proxmox Backup Server, which one namespace of it is used of. */
+import type { RyokanError } from '@ryokan/api/errors.ts';
+import { encodeBlob } from '../blob.ts';
+import type { DataKey } from '../data-key.ts';
+import {
+  addChunk,
+  type Datastore,
+  type NewBackup,
+  type NewBackupWish,
+  type StoredBackup,
+} from '../datastore.ts';
+import { FixedIndex } from '../index-file.ts';
+import { partsOfName, type SnapshotInfo, snapshotTime } from '../snapshots.ts';
+import type { BackupServerApi } from './api.ts';
+import { NewServerBackup } from './new-backup.ts';
+import { ServerBackup } from './server-backup.ts';
+import { ServerSession } from './session.ts';
+
+interface ListedSnapshot {
+  readonly 'backup-type': string;
+  readonly 'backup-id': string;
+  readonly 'backup-time': number;
+  readonly size?: number;
+  readonly comment?: string;
+  readonly protected?: boolean;
+  readonly fingerprint?: string;
+  readonly verification?: { readonly state?: 'ok' | 'failed' };
+}
+
+/** Of a node's own configuration. */
+const keptCopies = 5;
+
+export interface DatastoreStatus {
+  readonly total: number;
+  readonly used: number;
+  readonly avail: number;
+}
+
+export interface ServerDatastoreOptions {
+  readonly store: string;
+  readonly namespace?: string | undefined;
+  /** New backups are encrypted with it. */
+  readonly key?: DataKey | undefined;
+}
+
+export class ServerDatastore implements Datastore {
+  readonly isTarget = true;
+
+  constructor(
+    private readonly api: BackupServerApi,
+    private readonly options: ServerDatastoreOptions,
+  ) {}
+
+  get place(): string {
+    const { store, namespace } = this.options;
+    return `${this.api.target.server}:${store}${namespace === undefined ? '' : `/${namespace}`}`;
+  }
+
+  async begin(wish: NewBackupWish): Promise<NewBackup> {
+    // The server takes none that is not newer than the last one.
+    const last = (await this.list(wish.vmid)).filter(({ type }) => type === wish.type).at(-1);
+    const own = { ...wish, time: Math.max(wish.time, (last?.time ?? 0) + 1) };
+    const session = await ServerSession.open(this.api, 'backup', {
+      ...{ store: this.options.store, ns: this.options.namespace },
+      ...snapshotQuery(own),
+    });
+    return new NewServerBackup(session, own, this.options.key, last?.name);
+  }
+
+  open(name: string): Promise<StoredBackup> {
+    const query = { store: this.options.store, ns: this.options.namespace, ...this.queryOf(name) };
+    return ServerBackup.open(() => ServerSession.open(this.api, 'reader', query), name, this.options.key);
+  }
+
+  /** The server removes them itself when the connection ends. */
+  async dropUnfinished(): Promise<void> {}
+
+  async writeLog(name: string, text: string): Promise<void> {
+    const body = await encodeBlob(Buffer.from(text), this.options.key);
+    const query = { ns: this.options.namespace, ...this.queryOf(name) };
+    await this.api.call(`${this.path}/upload-backup-log`, { method: 'POST', query, body });
+  }
+
+  /** As the backup of a host, in `file.img`; the last ones stay. */
+  async keepFile(name: string, data: Buffer): Promise<void> {
+    const { store, namespace: ns, key } = this.options;
+    const group = { 'backup-type': 'host', 'backup-id': name.replace(/\.sealed$/, '') };
+    const time = Math.floor(Date.now() / 1000);
+    const session = await ServerSession.open(this.api, 'backup', {
+      store,
+      ns,
+      ...group,
+      'backup-time': time,
+    });
+    const wish = { type: 'host', vmid: group['backup-id'], time } as const;
+    const backup = new NewServerBackup(session, wish, key, undefined);
+    try {
+      const index = new FixedIndex(data.length);
+      const file = await backup.beginIndex('file.img', data.length);
+      for (let chunk = 0; chunk < index.count; chunk++) {
+        const begin = index.offsetOf(chunk);
+        const content = data.subarray(begin, begin + index.lengthOf(chunk));
+        index.set(chunk, (await addChunk(file, content)).digest);
+      }
+      await file.finish(index);
+      await backup.finish();
+    } finally {
+      backup.close();
+    }
+    const query = { ns, ...group };
+    const all = await this.api.call<ListedSnapshot[]>(`${this.path}/snapshots`, { query });
+    const times = all.map((one) => one['backup-time']).sort((a, b) => b - a);
+    for (const old of times.slice(keptCopies))
+      await this.api.call(`${this.path}/snapshots`, {
+        method: 'DELETE',
+        query: { ...query, 'backup-time': old },
+      });
+  }
+
+  /** Oldest first. */
+  async list(vmid?: number): Promise<SnapshotInfo[]> {
+    const query = { ns: this.options.namespace };
+    const found = await this.api
+      .call<ListedSnapshot[]>(`${this.path}/snapshots`, {
+        query: vmid === undefined ? query : { ...query, 'backup-id': vmid },
+      })
+      .catch((error: RyokanError) => {
+        // Nothing has been backed up to this namespace or of this guest.
+        if (error.code === 'not-found') return [];
+        throw error;
+      });
+    return found
+      .flatMap(infoOf)
+      .filter((one) => vmid === undefined || one.vmid === vmid)
+      .sort((a, b) => a.time - b.time);
+  }
+
+  status(): Promise<DatastoreStatus> {
+    return this.api.call(`${this.path}/status`);
+  }
+
+  async remove(name: string): Promise<void> {
+    const query = { ns: this.options.namespace, ...this.queryOf(name) };
+    await this.api.call(`${this.path}/snapshots`, { method: 'DELETE', query });
+  }
+
+  async setNotes(name: string, notes: string): Promise<void> {
+    await this.change('notes', name, { notes });
+  }
+
+  async protect(name: string, isProtected: boolean): Promise<void> {
+    await this.change('protected', name, { protected: isProtected ? '1' : '0' });
+  }
+
+  private async change(what: string, name: string, form: Readonly<Record<string, string>>): Promise<void> {
+    const query = { ns: this.options.namespace, ...this.queryOf(name) };
+    const place = Object.entries(query).flatMap(([key, value]) =>
+      value === undefined ? [] : [[key, String(value)] as const],
+    );
+    await this.api.call(`${this.path}/${what}`, {
+      method: 'PUT',
+      form: { ...Object.fromEntries(place), ...form },
+    });
+  }
+
+  private get path(): string {
+    return `/admin/datastore/${encodeURIComponent(this.options.store)}`;
+  }
+
+  private queryOf(name: string): Readonly<Record<string, string | number>> {
+    const parts = partsOfName(name);
+    return parts ? snapshotQuery(parts) : {};
+  }
+}
+
+const snapshotQuery = ({ type, vmid, time }: NewBackupWish) => ({
+  ...{ 'backup-type': type, 'backup-id': vmid, 'backup-time': time },
+});
+
+/** Backups of hosts, and of ids that no guest here can have, are left out. */
+function infoOf(one: ListedSnapshot): SnapshotInfo[] {
+  const { 'backup-type': type, 'backup-id': id, 'backup-time': time, size, comment, fingerprint } = one;
+  const name = `${type}/${id}/${snapshotTime(time)}`;
+  const parts = partsOfName(name);
+  // Without a size it is not finished.
+  if (!parts || size === undefined) return [];
+  return [
+    {
+      ...{ ...parts, name, size, protected: one.protected === true },
+      ...(comment ? { notes: comment } : {}),
+      ...(one.verification?.state ? { verified: one.verification.state } : {}),
+      ...(fingerprint ? { encrypted: fingerprint } : {}),
+    },
+  ];
+}

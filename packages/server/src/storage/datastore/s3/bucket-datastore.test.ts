@@ -1,0 +1,157 @@
+/** Backups in a bucket that a few lines here keep in memory; a real service: test/integration/backup/s3.test.ts. */
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { addChunk } from '../datastore.ts';
+import { DynamicIndex } from '../index-file.ts';
+import { verifyBackup } from '../verify.ts';
+import { BucketDatastore } from './bucket-datastore.ts';
+import { S3Client } from './client.ts';
+
+const objects = new Map<string, Buffer>();
+let server: Server;
+/** Answers of the next requests, before the real ones. */
+let failures: number[] = [];
+/** Replaces the response to every GET request whose URL contains `match`. */
+let fault: { match: string; status: number; body: string } | undefined;
+
+beforeEach(async () => {
+  objects.clear();
+  fault = undefined;
+  server = createServer(async (request, response) => {
+    const parts: Buffer[] = [];
+    for await (const part of request) parts.push(part as Buffer);
+    const failure = failures.shift();
+    if (failure !== undefined) return response.writeHead(failure).end('<Code>Busy</Code>');
+    if (fault && request.method === 'GET' && request.url?.includes(fault.match))
+      return response.writeHead(fault.status).end(fault.body);
+    const url = new URL(request.url ?? '', 'http://server');
+    const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
+    if (url.searchParams.get('list-type') === '2') return response.end(listOf(url.searchParams));
+    if (request.method === 'PUT') objects.set(key, Buffer.concat(parts));
+    if (request.method === 'DELETE') objects.delete(key);
+    const found = objects.get(key);
+    response.writeHead(request.method === 'DELETE' ? 204 : found ? 200 : 404);
+    return response.end(request.method === 'GET' ? found : undefined);
+  });
+  await new Promise<void>((resolve) => {
+    server.listen(0, '127.0.0.1', resolve);
+  });
+});
+afterEach(() => {
+  server.closeAllConnections();
+  server.close();
+});
+
+/** Two at a time, so that the client has to go on. */
+function listOf(query: URLSearchParams): string {
+  const from = query.get('continuation-token') ?? '';
+  const keys = [...objects.keys()]
+    .sort()
+    .filter((key) => key.startsWith(query.get('prefix') ?? '') && key > from);
+  const part = keys.slice(0, 2);
+  const rows = part.map(
+    (key) =>
+      `<Contents><Key>${encodeURIComponent(key)}</Key><Size>${objects.get(key)?.length}</Size></Contents>`,
+  );
+  const next = part.at(-1)?.replaceAll('&', '&amp;') ?? '';
+  const more = keys.length > 2;
+  return `<ListBucketResult>${rows.join('')}<IsTruncated>${more}</IsTruncated><NextContinuationToken>${next}</NextContinuationToken></ListBucketResult>`;
+}
+
+function datastore(immutableDays = 0): BucketDatastore {
+  const { port } = server.address() as AddressInfo;
+  const login = { accessKey: 'a', secretKey: 'b', region: 'us-east-1' };
+  const client = new S3Client({ endpoint: `http://127.0.0.1:${port}`, bucket: 'bucket', ...login });
+  return new BucketDatastore(client, 'bucket', {
+    prefix: 'a & b/',
+    immutableDays,
+    exclusive: (work) => work(),
+  });
+}
+
+async function backUp(store: BucketDatastore, contents: readonly string[], time = 1000) {
+  const backup = await store.begin({ type: 'ct', vmid: 100, time });
+  await backup.previous('root.pxar.didx');
+  const files = await backup.beginIndex('root.pxar');
+  const index = new DynamicIndex();
+  for (const one of contents) index.add((await addChunk(files, Buffer.from(one))).digest, one.length);
+  await files.finish(index);
+  return backup;
+}
+
+const chunks = () => [...objects.keys()].filter((key) => key.includes('/.chunks/')).length;
+
+test('a collection removes only what no backup names, and nothing while one runs', async () => {
+  const store = datastore(2);
+  failures = [503];
+  const first = await backUp(store, ['one', 'two']);
+  await first.finish();
+  const second = await backUp(store, ['two', 'three']);
+  await store.remove(first.name);
+  expect(await store.collect()).toMatchObject({ chunks: 0, waitsFor: [second.name] });
+  await second.finish();
+  expect(await store.collect()).toMatchObject({ chunks: 1, waitsFor: [] });
+  expect(chunks()).toBe(2);
+  const [found] = await store.list();
+  expect(found).toMatchObject({ name: second.name, time: 1001 });
+  expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 86_400);
+});
+
+test('what a backup that has died leaves goes with the next one', async () => {
+  const store = datastore();
+  const lost = await backUp(store, ['lost']);
+  await (await backUp(store, ['kept'])).finish();
+  expect((await store.list()).length).toBe(1);
+  await store.dropUnfinished(lost.name);
+  expect((await store.list()).length).toBe(1);
+  await store.keepFile('ryokan-node-pve1.sealed', Buffer.from('sealed'));
+  expect(String(objects.get('a & b/ryokan-node-pve1.sealed'))).toBe('sealed');
+});
+
+const verify = async (store: BucketDatastore, name: string) =>
+  verifyBackup(await store.open(name), {
+    upid: 'UPID:test',
+    signal: new AbortController().signal,
+    onProgress: () => {},
+  });
+
+test.each([
+  [403, 'AccessDenied'],
+  [404, 'NoSuchBucket'],
+])('verification changes nothing when reading a chunk fails with %i %s', async (status, code) => {
+  const store = datastore();
+  const backup = await backUp(store, ['one', 'two']);
+  await backup.finish();
+  const before = new Map(objects);
+  fault = { match: '.chunks/', status, body: `<Code>${code}</Code>` };
+  await expect(verify(store, backup.name)).rejects.toThrow(/Nothing was changed/);
+  expect(objects).toEqual(before);
+});
+
+test('verification quarantines a corrupt chunk instead of deleting it', async () => {
+  const store = datastore();
+  const backup = await backUp(store, ['one']);
+  await backup.finish();
+  const key = [...objects.keys()].find((one) => one.includes('/.chunks/')) ?? '';
+  objects.set(key, Buffer.from('corrupt'));
+  expect(await verify(store, backup.name)).toEqual(['root.pxar.didx']);
+  expect(chunks()).toBe(0);
+  expect(String(objects.get(`a & b/.damaged/${key.slice(-64)}`))).toBe('corrupt');
+});
+
+test('garbage collection removes nothing when the list of backups is incomplete', async () => {
+  const store = datastore();
+  await (await backUp(store, ['one'])).finish();
+  await store.put('.collect', Buffer.from('1'));
+  fault = { match: 'ct%2F', status: 200, body: '<ListBucketResult><IsTruncated>false</IsTruncated>' };
+  await expect(store.collect()).rejects.toThrow(/incomplete/);
+  expect(chunks()).toBe(1);
+});
+
+test('listing fails when a manifest cannot be read', async () => {
+  const store = datastore();
+  await (await backUp(store, ['one'])).finish();
+  fault = { match: 'index.json', status: 403, body: '' };
+  await expect(store.list()).rejects.toThrow(/403/);
+});

@@ -1,0 +1,227 @@
+/**
+ * A datastore in a bucket of an S3-compatible service: the files of a datastore in a folder, as objects. There is no renaming and no
+ * look at all objects at once, so that chunks are removed only while no backup runs: `exclusive` keeps new ones from beginning
+ * meanwhile, on all nodes of the cluster. Other clusters need a bucket or prefix of their own.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { decodeBlob, encodeBlob } from '../blob.ts';
+import { openChunk } from '../chunk-store.ts';
+import { missingChunk, unlessDamaged } from '../damage.ts';
+import type { DataKey } from '../data-key.ts';
+import type { Collected, Datastore, NewBackup, NewBackupWish, StoredBackup } from '../datastore.ts';
+import { zeroNames } from '../folder-datastore.ts';
+import { digestsIn } from '../index-file.ts';
+import { decodeManifest, demandIndex, encodeManifest, type Manifest, manifestFile } from '../manifest.ts';
+import { infoFrom, partsOfName, type SnapshotInfo } from '../snapshots.ts';
+import type { ObjectStore } from './client.ts';
+import { chunkKey, NewBucketBackup } from './new-backup.ts';
+
+export interface BucketOptions {
+  /** `ryokan/`, or ''. */
+  readonly prefix: string;
+  readonly key?: DataKey | undefined;
+  readonly immutableDays?: number | undefined;
+  /** See DriverHost. */
+  exclusive<T>(work: () => Promise<T>): Promise<T>;
+}
+
+/** Of a backup that has begun, so that its chunks stay. */
+const begunFile = '.begun';
+const protectedFile = '.protected';
+/** Says that backups have been removed since the last collection. */
+const collectFile = '.collect';
+
+export class BucketDatastore implements Datastore {
+  readonly isTarget = true;
+
+  constructor(
+    private readonly client: ObjectStore,
+    readonly place: string,
+    private readonly options: BucketOptions,
+  ) {}
+
+  async begin(wish: NewBackupWish, onName?: (name: string) => void): Promise<NewBackup> {
+    return this.patiently(async () => {
+      const names = await this.names(`${wish.type}/${wish.vmid}/`);
+      for (const [name, files] of names)
+        if (!files.has(manifestFile)) await this.removeAll(name, files.keys());
+      const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
+      const own = { ...wish, time: Math.max(wish.time, (last ? (partsOfName(last)?.time ?? 0) : 0) + 1) };
+      const backup = new NewBucketBackup(this, own, last, this.options);
+      onName?.(backup.name);
+      await this.put(`${backup.name}/${begunFile}`, Buffer.alloc(0));
+      return backup;
+    });
+  }
+
+  /** A collection of a large bucket takes longer than a lock is waited for. */
+  private async patiently<T>(work: () => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.options.exclusive(work);
+      } catch (error) {
+        if (!(error instanceof RyokanError) || error.code !== 'locked' || attempt >= 30) throw error;
+      }
+    }
+  }
+
+  async open(name: string): Promise<StoredBackup> {
+    const { key } = this.options;
+    const { files } = await this.manifest(name);
+    const path = (file: string) => `${name}/${file}`;
+    return {
+      ...{ name, files, ...(key ? { key } : {}) },
+      blob: async (file) => {
+        const blob = await this.get(path(`${file}.blob`));
+        return blob && decodeBlob(blob, key);
+      },
+      index: async (file) => demandIndex(files, file, await this.get(path(file))),
+      chunk: async (digest, memory) => {
+        const blob = await this.get(chunkKey(digest));
+        if (blob) return openChunk(blob, digest, key, memory);
+        throw missingChunk(digest);
+      },
+      zeros: (length) => zeroNames(length, key),
+      quarantine: async (digest) => {
+        const blob = await this.get(chunkKey(digest));
+        if (!blob) return;
+        // S3 cannot rename. The copy is outside `.chunks/`, where garbage collection would remove it.
+        await this.put(`.damaged/${digest}`, blob);
+        await this.client.remove(this.options.prefix + chunkKey(digest));
+      },
+      noteVerification: (state, upid) => this.change(name, { verify_state: { state, upid } }),
+      close: () => {},
+    };
+  }
+
+  async dropUnfinished(name: string): Promise<void> {
+    const files = (await this.names(`${name}/`)).get(name);
+    if (files && !files.has(manifestFile)) await this.removeAll(name, files.keys());
+  }
+
+  async writeLog(name: string, text: string): Promise<void> {
+    await this.put(`${name}/client.log.blob`, await encodeBlob(Buffer.from(text), this.options.key));
+  }
+
+  keepFile(name: string, data: Buffer): Promise<void> {
+    return this.put(name, data);
+  }
+
+  collect(signal?: AbortSignal): Promise<Collected> {
+    return this.options.exclusive(async () => {
+      const nothing = { chunks: 0, bytes: 0, waitsFor: [] };
+      if (!(await this.get(collectFile))) return nothing;
+      const names = await this.names('');
+      const waitsFor = [...names].filter(([, files]) => !files.has(manifestFile)).map(([name]) => name);
+      if (waitsFor.length > 0) return { ...nothing, waitsFor };
+      const used = new Set<string>();
+      for (const [name, files] of names) {
+        for (const file of files.keys()) {
+          signal?.throwIfAborted();
+          if (!/\.[fd]idx$/.test(file)) continue;
+          const index = await this.get(`${name}/${file}`);
+          if (!index)
+            throw new RyokanError(
+              'failed',
+              msg('backup.indexDamaged')`The backup's index is damaged. Restore another backup`,
+            );
+          for (const digest of digestsIn(index)) used.add(digest.toString('hex'));
+        }
+      }
+      let [chunks, bytes] = [0, 0];
+      for (const { key, size } of await this.client.list(`${this.options.prefix}.chunks/`)) {
+        signal?.throwIfAborted();
+        if (used.has(key.slice(-64))) continue;
+        await this.client.remove(key);
+        chunks++;
+        bytes += size;
+      }
+      await this.client.remove(this.options.prefix + collectFile);
+      return { chunks, bytes, waitsFor };
+    });
+  }
+
+  /** Oldest first. */
+  async list(vmid?: number): Promise<SnapshotInfo[]> {
+    const found: SnapshotInfo[] = [];
+    const places = vmid === undefined ? ['vm/', 'ct/'] : [`vm/${vmid}/`, `ct/${vmid}/`];
+    for (const place of places)
+      for (const [name, files] of await this.names(place)) {
+        const parts = partsOfName(name);
+        if (!parts || !files.has(manifestFile)) continue;
+        const blob = await this.get(`${name}/${manifestFile}`);
+        const manifest = blob && (await decodeManifest(blob, this.options.key).catch(unlessDamaged));
+        if (manifest)
+          found.push({ ...parts, name, ...infoFrom(manifest), protected: files.has(protectedFile) });
+      }
+    return found.sort((a, b) => a.time - b.time);
+  }
+
+  async remove(name: string): Promise<void> {
+    // Without it the rest is no backup any more, whatever happens.
+    await this.client.remove(`${this.options.prefix}${name}/${manifestFile}`);
+    await this.put(collectFile, Buffer.from('1'));
+    await this.removeAll(name, (await this.names(`${name}/`)).get(name)?.keys() ?? []);
+  }
+
+  /** A bucket has no limit, and what is used only a list of all objects would tell. */
+  async status(): Promise<{ readonly total: number; readonly used: number; readonly avail: number }> {
+    await this.client.list(this.options.prefix + collectFile);
+    return { total: 0, used: 0, avail: 0 };
+  }
+
+  async setNotes(name: string, notes: string): Promise<void> {
+    await this.change(name, { notes });
+  }
+
+  async protect(name: string, isProtected: boolean): Promise<void> {
+    if (isProtected) await this.put(`${name}/${protectedFile}`, Buffer.alloc(0));
+    else await this.client.remove(`${this.options.prefix}${name}/${protectedFile}`);
+  }
+
+  private async change(name: string, changes: Readonly<Record<string, unknown>>): Promise<void> {
+    const manifest = await this.manifest(name);
+    const unprotected = { ...manifest.unprotected, ...changes };
+    await this.put(`${name}/${manifestFile}`, await encodeManifest({ ...manifest, unprotected }));
+  }
+
+  async manifest(name: string): Promise<Manifest> {
+    const blob = await this.get(`${name}/${manifestFile}`);
+    if (blob) return decodeManifest(blob, this.options.key);
+    throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
+  }
+
+  get(path: string): Promise<Buffer | undefined> {
+    return this.client.get(this.options.prefix + path);
+  }
+
+  has(path: string): Promise<boolean> {
+    return this.client.has(this.options.prefix + path);
+  }
+
+  put(path: string, data: Buffer): Promise<void> {
+    return this.client.put(this.options.prefix + path, data);
+  }
+
+  private async removeAll(name: string, files: Iterable<string>): Promise<void> {
+    // What says that its chunks are in use goes last.
+    const order = [...files].sort((a, b) => Number(a === begunFile) - Number(b === begunFile));
+    for (const file of order) await this.client.remove(`${this.options.prefix}${name}/${file}`);
+  }
+
+  /** Files by the names of their backups. */
+  private async names(place: string): Promise<Map<string, Map<string, number>>> {
+    const { prefix } = this.options;
+    const places = place === '' ? ['vm/', 'ct/'] : [place];
+    const found = new Map<string, Map<string, number>>();
+    for (const one of places)
+      for (const { key, size } of await this.client.list(prefix + one)) {
+        const path = key.slice(prefix.length);
+        const name = path.slice(0, path.lastIndexOf('/'));
+        const files = found.get(name) ?? new Map<string, number>();
+        if (partsOfName(name)) found.set(name, files.set(path.slice(name.length + 1), size));
+      }
+    return found;
+  }
+}

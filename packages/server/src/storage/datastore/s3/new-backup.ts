@@ -1,0 +1,101 @@
+/** A backup that is written to a bucket. */
+import { randomBytes } from 'node:crypto';
+import { encodeBlob } from '../blob.ts';
+import type { NewBackup, NewBackupWish, NewIndex } from '../datastore.ts';
+import { type DynamicIndex, digestsIn, type FixedIndex, sha256, uuidOf } from '../index-file.ts';
+import {
+  addMasterBlob,
+  demandIndex,
+  encodeManifest,
+  entryOf,
+  keyFor,
+  type ManifestEntry,
+  manifestFile,
+  newManifest,
+} from '../manifest.ts';
+import { immutableFor, infoFrom, snapshotTime } from '../snapshots.ts';
+import type { BucketDatastore, BucketOptions } from './bucket-datastore.ts';
+
+export const chunkKey = (digest: string): string => `.chunks/${digest.slice(0, 4)}/${digest}`;
+
+export class NewBucketBackup implements NewBackup {
+  private readonly id = randomBytes(16);
+  private readonly files: ManifestEntry[] = [];
+  /** Chunks that are there for sure. */
+  private readonly known = new Set<string>();
+
+  constructor(
+    private readonly store: BucketDatastore,
+    private readonly wish: NewBackupWish,
+    readonly lastName: string | undefined,
+    private readonly options: BucketOptions,
+  ) {}
+
+  get name(): string {
+    return `${this.wish.type}/${this.wish.vmid}/${snapshotTime(this.wish.time)}`;
+  }
+
+  get vmid(): number {
+    return this.wish.vmid;
+  }
+
+  get uuid(): string {
+    return this.id.toString('hex');
+  }
+
+  async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {
+    if (this.lastName === undefined) return undefined;
+    const manifest = await this.store.manifest(this.lastName);
+    const { encrypted, verified } = infoFrom(manifest);
+    if (verified === 'failed' || encrypted !== this.options.key?.fingerprint) return undefined;
+    const file = await this.store.get(`${this.lastName}/${filename}`);
+    if (!file) return undefined;
+    demandIndex(manifest.files, filename, file);
+    for (const digest of digestsIn(file)) this.known.add(digest.toString('hex'));
+    return { file, uuid: uuidOf(file) };
+  }
+
+  async addBlob(name: string, data: Buffer): Promise<void> {
+    const blob = await encodeBlob(data, keyFor(name, this.options.key));
+    await this.write(`${name}.blob`, blob, blob.length, sha256(blob).toString('hex'));
+  }
+
+  async beginIndex(name: string): Promise<NewIndex> {
+    const { store, known } = this;
+    const { key } = this.options;
+    return {
+      key,
+      async reuse(digest) {
+        if (!known.has(digest) && (await store.has(chunkKey(digest)))) known.add(digest);
+        return known.has(digest);
+      },
+      async insert(digest, content) {
+        const blob = await encodeBlob(content, key);
+        await store.put(chunkKey(digest), blob);
+        known.add(digest);
+        return blob.length;
+      },
+      finish: (index) => this.addIndex(name, index),
+    };
+  }
+
+  async finish(): Promise<void> {
+    const { immutableDays, key } = this.options;
+    await addMasterBlob(this, key);
+    const unprotected = immutableDays ? immutableFor(immutableDays) : {};
+    const manifest = newManifest({ ...this.wish, files: this.files, key, unprotected });
+    await this.store.put(`${this.name}/${manifestFile}`, await encodeManifest(manifest));
+  }
+
+  close(): void {}
+
+  private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {
+    const filename = `${name}.${'digests' in index ? 'fidx' : 'didx'}`;
+    await this.write(filename, index.encode(this.wish.time, this.id), index.size, index.checksum());
+  }
+
+  private async write(filename: string, data: Buffer, size: number, csum: string): Promise<void> {
+    await this.store.put(`${this.name}/${filename}`, data);
+    this.files.push(entryOf(filename, size, csum, this.options.key));
+  }
+}

@@ -1,0 +1,393 @@
+/**
+ * Storages whose images are block devices with flat names (`vm-100-disk-0`): volume groups, ZFS pools, Ceph pools. What is
+ * the same for all of them stands here; a FlatBackend runs the commands of its kind.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { type ImageName, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { forgetLooks } from '../../util/operation-cache.ts';
+import type {
+  AllocateRequest,
+  BackendStreams,
+  ContentType,
+  ImageSource,
+  LayeredSnapshots,
+  LinkedCloneOptions,
+  QemuBlockSource,
+  RenameOptions,
+  StorageCapabilities,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+  VolumeFormat,
+  VolumeInfo,
+} from '../driver.ts';
+import { freeDiskNumber, imagePrefix } from '../images/image-names.ts';
+import { diskSizeIn, volumeSizeFor } from '../images/luks.ts';
+import type { ByteSink, SentState, StreamFormat } from '../streams/format.ts';
+import { withVolumeRules } from '../volumes.ts';
+import { noSnapshot, snapshotExists } from './dir/dir-snapshots.ts';
+
+/** An image as its backend lists it; `file` is the last part of its name, and that of its base stands in `base`. */
+export interface FlatVolume {
+  readonly file: string;
+  /** Bytes. */
+  readonly size: number;
+  readonly used: number;
+  readonly ctime?: number;
+  readonly base?: string;
+}
+
+type DeviceFormat = 'raw' | 'subvol' | 'qcow2' | 'luks';
+
+/** Names are last parts (`vm-100-disk-0`) and have been checked. `false` says that the new name is taken. */
+export interface FlatBackend {
+  readonly capabilities: Omit<StorageCapabilities, 'content' | 'flatNames' | 'attributes'>;
+  /** Absent where images have none. */
+  readonly snapshots?: FlatSnapshots;
+  readonly streams?: FlatStreams;
+  /** With capabilities.liveSnapshot `layers`. */
+  readonly layers?: LayeredSnapshots;
+  /** Rejects with 'state' when the backend is not there. */
+  activate(): Promise<void>;
+  deactivate?(): Promise<void>;
+  status(): Promise<StorageStatus>;
+  /** All images, by one program. */
+  list(): Promise<FlatVolume[]>;
+  create(file: string, size: number, format: DeviceFormat): Promise<boolean>;
+  /** With its snapshots. */
+  remove(file: string): Promise<void>;
+  /** See StorageDriver. */
+  resize(file: string, size: number, isOpen: boolean): Promise<void>;
+  rename(file: string, to: string): Promise<boolean>;
+  prepare?(file: string): Promise<void>;
+  /** See StorageDriver. */
+  seize?(file: string): Promise<void>;
+  /** With capabilities.localPath. */
+  path?(file: string): string;
+  source(file: string): QemuBlockSource;
+}
+
+/** See BackendStreams. */
+export interface FlatStreams {
+  readonly format: StreamFormat;
+  send(file: string, state: SentState, sink: ByteSink, signal: AbortSignal): Promise<void>;
+  /** `base`: the image is there and gets what has changed since. */
+  receive(
+    file: string,
+    base: string | undefined,
+    input: AsyncIterable<Buffer>,
+    signal: AbortSignal,
+  ): Promise<boolean>;
+}
+
+export interface FlatSnapshots {
+  /** Oldest first. */
+  list(file: string): Promise<string[]>;
+  create(file: string, snapshot: string): Promise<void>;
+  delete(file: string, snapshot: string): Promise<void>;
+  rollback(file: string, snapshot: string): Promise<void>;
+  source(file: string, snapshot: string): Promise<QemuBlockSource>;
+  /** Called when an image has become a base. */
+  sealBase?(file: string): Promise<void>;
+  /** A new image that begins as `base`, or as a snapshot of any image. */
+  clone(base: string, snapshot: string | undefined, to: string): Promise<boolean>;
+}
+
+export function createFlatDriver(config: StorageConfig, backend: FlatBackend): StorageDriver {
+  const { storage, type, properties } = config;
+  const limit = backend.capabilities.thin ? Number(properties['fill-limit'] ?? 90) / 100 : 1;
+  return withVolumeRules(storage, new FlatDriver(type, backend), limit);
+}
+
+class FlatDriver implements StorageDriver {
+  readonly capabilities: StorageCapabilities;
+  readonly prepare?: (name: string) => Promise<void>;
+  readonly seize?: (name: string) => Promise<void>;
+  readonly streams?: BackendStreams;
+  readonly layers?: LayeredSnapshots;
+  /** Ends when the image that was asked for last has its name. */
+  private turn: Promise<void> | undefined;
+
+  constructor(
+    private readonly type: string,
+    private readonly backend: FlatBackend,
+  ) {
+    const content: ContentType[] = backend.capabilities.localPath ? ['images', 'rootdir'] : ['images'];
+    this.capabilities = {
+      ...withEncrypted(backend.capabilities),
+      ...{ content, flatNames: true, attributes: [] },
+    };
+    if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
+    if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);
+    if (backend.layers) this.layers = backend.layers;
+    if (backend.streams) this.streams = this.streamsOf(backend.streams);
+  }
+
+  activate(): Promise<void> {
+    return this.backend.activate();
+  }
+
+  async deactivate(): Promise<void> {
+    await this.backend.deactivate?.();
+  }
+
+  status(): Promise<StorageStatus> {
+    return this.backend.status();
+  }
+
+  async list({ content, vmid }: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
+    if (content !== undefined && content !== 'images') return [];
+    const volumes = (await this.backend.list()).flatMap((volume) => describe(volume) ?? []);
+    return vmid === undefined ? volumes : volumes.filter((info) => info.vmid === vmid);
+  }
+
+  async info(name: string): Promise<VolumeInfo> {
+    const { file } = this.parse(name);
+    const volume = (await this.backend.list()).find((one) => one.file === file);
+    const info = volume && describe(volume);
+    if (info) return info;
+    throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
+  }
+
+  allocate({ vmid, name, size, format, onPlaced }: AllocateRequest): Promise<string> {
+    const kind = format as DeviceFormat;
+    const bytes = volumeSizeFor(format, size);
+    return this.place(vmid, kind, name, (file) => this.backend.create(file, bytes, kind), onPlaced);
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.backend.remove(this.parse(name).file);
+  }
+
+  path(name: string): string {
+    const { file } = this.parse(name);
+    if (this.backend.path) return this.backend.path(file);
+    throw new RyokanError(
+      'unsupported',
+      msg('storage.noLocalPath')`Volumes of a storage of type '${this.type}' have no path on the node.`,
+    );
+  }
+
+  blockSource(name: string): QemuBlockSource {
+    return this.backend.source(this.parse(name).file);
+  }
+
+  async resize(name: string, size: number, isOpen = false): Promise<void> {
+    const { file, format } = this.parse(name);
+    await this.backend.resize(file, volumeSizeFor(format, size), isOpen);
+  }
+
+  async snapshotCreate(name: string, snapshot: string): Promise<void> {
+    const { file } = this.parse(name);
+    if ((await this.snapshots.list(file)).includes(snapshot))
+      throw snapshotExists({ name, path: '' }, snapshot);
+    await this.snapshots.create(file, snapshot);
+  }
+
+  async snapshotDelete(name: string, snapshot: string): Promise<void> {
+    await this.snapshots.delete(await this.withSnapshot(name, snapshot), snapshot);
+  }
+
+  async snapshotRollback(name: string, snapshot: string): Promise<void> {
+    const file = await this.withSnapshot(name, snapshot);
+    await this.snapshots.rollback(file, snapshot);
+  }
+
+  snapshotList(name: string): Promise<string[]> {
+    return this.snapshots.list(this.parse(name).file);
+  }
+
+  async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
+    const file = await this.withSnapshot(name, snapshot);
+    return { source: await this.snapshots.source(file, snapshot), format: this.parse(name).format };
+  }
+
+  async makeBase(name: string): Promise<string> {
+    const { file } = this.parse(name);
+    await this.demandNoSnapshots(name, file);
+    const base = file.replace(/^vm-/, 'base-').replace(/^subvol-/, 'basevol-');
+    const parent = (await this.info(name)).parent;
+    if (!(await this.backend.rename(file, base))) throw taken(base);
+    await this.snapshots.sealBase?.(base);
+    return parent === undefined ? base : `${parent}/${base}`;
+  }
+
+  async linkedClone(base: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
+    const { file, format } = this.parse(base);
+    const { snapshot, onPlaced } = options;
+    if (snapshot !== undefined) await this.withSnapshot(base, snapshot);
+    const alone = this.capabilities.independentClones.includes(format) || snapshot !== undefined;
+    const named = (own: string) => (alone ? own : `${file}/${own}`);
+    const make = (own: string) => this.snapshots.clone(file, snapshot, own);
+    const own = await this.place(vmid, format as DeviceFormat, undefined, make, (placed) =>
+      onPlaced?.(named(placed)),
+    );
+    return named(own);
+  }
+
+  async rename(name: string, vmid: number, { name: wanted, onPlaced }: RenameOptions = {}): Promise<string> {
+    const { file, format } = this.parse(name);
+    await this.demandNoSnapshots(name, file);
+    const { parent } = await this.info(name);
+    const named = (own: string) => (parent === undefined ? own : `${parent}/${own}`);
+    const move = (own: string) => this.backend.rename(file, own);
+    const own = await this.place(vmid, format as DeviceFormat, wanted, move, (placed) =>
+      onPlaced?.(named(placed)),
+    );
+    return named(own);
+  }
+
+  async adopt(content: ContentType): Promise<never> {
+    throw noFiles(content);
+  }
+
+  async setAttributes(name: string): Promise<never> {
+    throw noFiles(name);
+  }
+
+  async stagingFolder(): Promise<undefined> {
+    return undefined;
+  }
+
+  private streamsOf({ format, send, receive }: FlatStreams): BackendStreams {
+    return {
+      format,
+      send: (name, state, sink, signal) => send(this.parse(name).file, state, sink, signal),
+      receive: async ({ vmid, name, base, onPlaced, ...request }, input, signal) => {
+        if (base !== undefined && name !== undefined) {
+          await receive(this.parse(name).file, base, input, signal);
+          return name;
+        }
+        const kind = request.format as DeviceFormat;
+        const free = name ?? (await this.freeName(vmid, kind));
+        // A stream can be read only once: when the name is taken meanwhile, the caller has to send it again.
+        if (!(await receive(free, undefined, input, signal))) throw taken(free);
+        onPlaced?.(free);
+        return free;
+      },
+    };
+  }
+
+  /** One after the other: side by side all would try for the same number, and only one gets it. */
+  private async place(...wish: Parameters<FlatDriver['placeNow']>): Promise<string> {
+    const before = this.turn;
+    const work = before
+      ? before.then(() => {
+          // What was seen before the wait is old.
+          forgetLooks();
+          return this.placeNow(...wish);
+        })
+      : this.placeNow(...wish);
+    const turn = work.then(
+      () => {},
+      () => {},
+    );
+    this.turn = turn;
+    try {
+      return await work;
+    } finally {
+      if (this.turn === turn) this.turn = undefined;
+    }
+  }
+
+  /** Makes an image under the wanted name, or under the next free number, again while others are faster. */
+  private async placeNow(
+    vmid: number,
+    format: DeviceFormat,
+    wanted: string | undefined,
+    make: (file: string) => Promise<boolean>,
+    onPlaced: ((name: string) => void) | undefined,
+  ): Promise<string> {
+    for (;;) {
+      const file = wanted ?? (await this.freeName(vmid, format));
+      if (await make(file)) {
+        onPlaced?.(file);
+        return file;
+      }
+      if (wanted !== undefined) throw taken(wanted);
+    }
+  }
+
+  private async freeName(vmid: number, format: DeviceFormat): Promise<string> {
+    const files = (await this.backend.list()).map(({ file }) => file);
+    const ending = format === 'qcow2' || format === 'luks' ? `.${format}` : '';
+    return `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, files)}${ending}`;
+  }
+
+  private async withSnapshot(name: string, snapshot: string): Promise<string> {
+    const { file } = this.parse(name);
+    if (!(await this.snapshots.list(file)).includes(snapshot)) throw noSnapshot(snapshot);
+    return file;
+  }
+
+  private async demandNoSnapshots(name: string, file: string): Promise<void> {
+    if (!this.backend.snapshots || (await this.snapshots.list(file)).length === 0) return;
+    throw new RyokanError('state', msg('storage.hasSnapshots')`'${name}' has snapshots. Remove them first.`);
+  }
+
+  private get snapshots(): FlatSnapshots {
+    // The rules of volumes.ts let nobody come here where the capabilities have none.
+    if (!this.backend.snapshots) throw new Error(`storages of type ${this.type} have no snapshots`);
+    return this.backend.snapshots;
+  }
+
+  private parse(name: string): ImageName {
+    const image = tryParseVolumeName(name);
+    if (image?.kind === 'image' && !image.folder) return image;
+    throw new RyokanError(
+      'parameter',
+      msg('storage.flatVolumeName')`unable to parse ${this.type} volume name '${name.slice(0, 120)}'`,
+    );
+  }
+}
+
+/** To the backend an encrypted disk is a raw one. */
+function withEncrypted(capabilities: FlatBackend['capabilities']): FlatBackend['capabilities'] {
+  const extended = (formats: readonly VolumeFormat[]): VolumeFormat[] =>
+    formats.includes('raw') ? [...formats, 'luks'] : [...formats];
+  const { imageFormats, snapshot, linkedClone, snapshotClone, independentClones } = capabilities;
+  return {
+    ...capabilities,
+    ...{ imageFormats: extended(imageFormats), snapshot: extended(snapshot) },
+    ...{ linkedClone: extended(linkedClone), snapshotClone: extended(snapshotClone) },
+    independentClones: extended(independentClones),
+  };
+}
+
+/** Undefined for what is no image of a guest. */
+function describe({ file, size, used, ctime, base }: FlatVolume): VolumeInfo | undefined {
+  const image = tryParseVolumeName(file);
+  if (image?.kind !== 'image' || image.folder) return undefined;
+  return {
+    name: base === undefined ? file : `${base}/${file}`,
+    content: 'images',
+    format: image.format,
+    size: diskSizeIn(image.format, size),
+    used,
+    vmid: image.vmid,
+    ...(ctime === undefined ? {} : { ctime }),
+    ...(base === undefined ? {} : { parent: base }),
+  };
+}
+
+const taken = (name: string): RyokanError =>
+  new RyokanError('exists', msg('storage.volumeExists')`volume '${name}' already exists`);
+
+const noFiles = (content: string): RyokanError =>
+  new RyokanError(
+    'unsupported',
+    msg('storage.noFileContent')`Files cannot be stored as content type '${content}'.`,
+  );
+
+/** Whether a command that makes something found the name free: its error output says so. */
+export async function unlessTaken(command: Promise<unknown>, taken = /already exists/i): Promise<boolean> {
+  try {
+    await command;
+    return true;
+  } catch (error) {
+    if (error instanceof ExecError && taken.test(error.stderr)) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,240 @@
+/**
+ * Storage type `btrfs`: a folder on btrfs. Raw images and the trees of containers are subvolumes, whose snapshots and
+ * clones share what they have in common (btrfs-layout.ts); all else is files, as on a `dir` storage.
+ */
+
+import { lstat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { FileContent } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Owner } from '../../../host/files.ts';
+import { findUser, guestUser } from '../../../host/process/users.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { Datastore } from '../../datastore/datastore.ts';
+import type {
+  AllocateRequest,
+  ContentType,
+  ImageSource,
+  LinkedCloneOptions,
+  QemuBlockSource,
+  RenameOptions,
+  StorageCapabilities,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+  VolumeAttributes,
+  VolumeInfo,
+} from '../../driver.ts';
+import type { Preallocation } from '../../images/qemu-img.ts';
+import { isOn } from '../../storage-config.ts';
+import { isBtrfs } from '../../tools/btrfs.ts';
+import { withVolumeRules } from '../../volumes.ts';
+import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
+import { giveToGuests } from '../dir/dir-files.ts';
+import { DirLayout } from '../dir/dir-layout.ts';
+import { demandMounted } from '../mount-point.ts';
+import { contentPath, locateSubvolume, type SubvolumeImage, subvolumeFormats } from './btrfs-layout.ts';
+import { infoOfSubvolume, listSubvolumes } from './btrfs-list.ts';
+import { BtrfsVolumes } from './btrfs-volumes.ts';
+
+export function createBtrfsDriver(config: StorageConfig, options: DirOptions = {}): StorageDriver {
+  return withVolumeRules(config.storage, new BtrfsDriver(config, options));
+}
+
+class BtrfsDriver implements StorageDriver {
+  readonly capabilities: StorageCapabilities;
+  readonly datastore?: Datastore;
+  private readonly storage: string;
+  /** Everything that is no subvolume. */
+  private readonly files: StorageDriver;
+  private readonly layout: DirLayout;
+  private readonly volumes: BtrfsVolumes;
+  private readonly mount: string | undefined;
+  private readonly owner: Owner | undefined;
+
+  constructor(config: StorageConfig, options: DirOptions) {
+    const { path = '', 'content-dirs': contentDirs, preallocation, nocow, format } = config.properties;
+    this.storage = config.storage;
+    this.mount = config.properties.is_mountpoint;
+    this.files = createPlainDirDriver(config, options);
+    if (this.files.datastore) this.datastore = this.files.datastore;
+    this.layout = new DirLayout(path, contentDirs);
+    this.owner = options.owner ?? findUser(guestUser);
+    this.volumes = new BtrfsVolumes(this.layout, {
+      owner: this.owner,
+      preallocation: preallocation as Preallocation | undefined,
+      nocow: isOn(nocow),
+    });
+    const formats = ['raw', 'subvol', 'qcow2', 'vmdk'] as const;
+    const all = [...formats, 'luks'] as const;
+    this.capabilities = {
+      ...this.files.capabilities,
+      imageFormats: [...all].sort((a, b) => Number(b === format) - Number(a === format)),
+      snapshot: subvolumeFormats,
+      liveSnapshot: 'storage',
+      linkedClone: formats,
+      snapshotClone: subvolumeFormats,
+      independentClones: subvolumeFormats,
+      // A guest may change a block on its way to the disk; its checksum would be that of another block.
+      directIo: isOn(nocow),
+    };
+  }
+
+  async activate(): Promise<void> {
+    const { root } = this.layout;
+    await demandMounted(this.storage, root, this.mount);
+    // Before folders are made in it, and also when it is to be made itself.
+    if (!(await isBtrfs(await presentFolder(root)))) {
+      throw new RyokanError(
+        'state',
+        msg(
+          'storage.notBtrfs',
+        )`storage '${this.storage}': ${root} is not on a btrfs file system. Mount one there, or use the storage type 'dir'.`,
+      );
+    }
+    await this.files.activate();
+  }
+
+  deactivate(): Promise<void> {
+    return this.files.deactivate();
+  }
+
+  status(): Promise<StorageStatus> {
+    return this.files.status();
+  }
+
+  async list(filter: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
+    const files = (await this.files.list(filter)).filter((info) => !isSubvolumeFormat(info));
+    if (filter.content !== undefined && filter.content !== 'images') return files;
+    return [...(await listSubvolumes(this.layout, filter.vmid)), ...files];
+  }
+
+  async info(name: string): Promise<VolumeInfo> {
+    const image = this.locate(name);
+    return image ? infoOfSubvolume(this.layout, image) : this.files.info(name);
+  }
+
+  async allocate(request: AllocateRequest): Promise<string> {
+    const format = subvolumeFormats.find((one) => one === request.format);
+    if (format === undefined) return this.files.allocate(request);
+    return this.volumes.create({ ...request, format }, request.size);
+  }
+
+  async remove(name: string): Promise<void> {
+    const image = this.locate(name);
+    if (!image) return this.files.remove(name);
+    await this.volumes.remove(await this.volumes.find(image));
+  }
+
+  async prepare(name: string): Promise<void> {
+    const image = this.locate(name);
+    if (!image) await this.files.prepare?.(name);
+    else if (image.format !== 'subvol' && this.owner) await giveToGuests(this.path(name), this.owner);
+  }
+
+  path(name: string): string {
+    const image = this.locate(name);
+    return image ? contentPath(image.subvolume, image.format) : this.files.path(name);
+  }
+
+  blockSource(name: string): QemuBlockSource {
+    return { driver: 'file', filename: this.path(name) };
+  }
+
+  async resize(name: string, size: number, isOpen?: boolean): Promise<void> {
+    const image = this.locate(name);
+    if (!image) return this.files.resize(name, size, isOpen);
+    if (isOpen) return;
+    await this.volumes.resize(image, size);
+  }
+
+  async snapshotCreate(name: string, snapshot: string): Promise<void> {
+    await this.volumes.snapshotCreate(await this.volumes.find(this.snapshotted(name)), snapshot);
+  }
+
+  async snapshotDelete(name: string, snapshot: string): Promise<void> {
+    await this.volumes.snapshotDelete(this.snapshotted(name), snapshot);
+  }
+
+  async snapshotRollback(name: string, snapshot: string): Promise<void> {
+    await this.volumes.snapshotRollback(this.snapshotted(name), snapshot);
+  }
+
+  async snapshotList(name: string): Promise<string[]> {
+    return this.volumes.snapshots(await this.volumes.find(this.snapshotted(name)));
+  }
+
+  async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
+    const image = this.snapshotted(name);
+    const filename = contentPath(await this.volumes.findSnapshot(image, snapshot), image.format);
+    return { source: { driver: 'file', filename }, format: image.format };
+  }
+
+  async makeBase(name: string): Promise<string> {
+    const image = this.locate(name);
+    if (!image) return this.files.makeBase(name);
+    await this.demandNoSnapshots(image);
+    return this.volumes.makeBase(image);
+  }
+
+  async linkedClone(base: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
+    const image = this.locate(base);
+    if (!image) return this.files.linkedClone(base, vmid, options);
+    const { snapshot, ...callbacks } = options;
+    await this.volumes.find(image);
+    return this.volumes.copy(image, snapshot, { ...callbacks, vmid, format: image.format });
+  }
+
+  async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
+    const image = this.locate(name);
+    if (!image) return this.files.rename(name, vmid, options);
+    const { format } = image;
+    await this.demandNoSnapshots(image);
+    return this.volumes.rename(image, { ...options, vmid, format });
+  }
+
+  adopt(content: ContentType, fileName: string, sourcePath: string, task?: TaskContext): Promise<string> {
+    return this.files.adopt(content, fileName, sourcePath, task);
+  }
+
+  async setAttributes(name: string, attributes: VolumeAttributes): Promise<void> {
+    await this.files.setAttributes(name, attributes);
+  }
+
+  stagingFolder(content: FileContent): Promise<string | undefined> {
+    return this.files.stagingFolder(content);
+  }
+
+  private locate(name: string): SubvolumeImage | undefined {
+    return locateSubvolume(this.layout, name);
+  }
+
+  /** The image of a call about snapshots; throws 'unsupported' for all but subvolumes. */
+  private snapshotted(name: string): SubvolumeImage {
+    const image = this.locate(name);
+    if (image) return image;
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'storage.snapshotFormats',
+      )`storage '${this.storage}' supports snapshots only for the formats ${subvolumeFormats.join(', ')}, not for '${name}'`,
+    );
+  }
+
+  private async demandNoSnapshots(image: SubvolumeImage): Promise<void> {
+    if ((await this.volumes.snapshots(image)).length === 0) return;
+    throw new RyokanError(
+      'state',
+      msg('storage.hasSnapshots')`'${image.name}' has snapshots. Remove them first.`,
+    );
+  }
+}
+
+/** The folder, or the lowest one above it that is there. */
+async function presentFolder(path: string): Promise<string> {
+  return (await lstat(path).catch(() => undefined)) || path === '/' ? path : presentFolder(dirname(path));
+}
+
+const isSubvolumeFormat = ({ format }: Pick<VolumeInfo, 'format'>): boolean =>
+  subvolumeFormats.some((one) => one === format);

@@ -1,0 +1,54 @@
+/** The deduplicated backups among the volumes of a folder: `backup/vm/100/2026-01-31T23:59:59Z`. */
+import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import { FolderDatastore } from '../../datastore/folder-datastore.ts';
+import {
+  changeManifest,
+  listSnapshots,
+  protectSnapshot,
+  removeSnapshot,
+  type SnapshotInfo,
+  snapshotInfo,
+} from '../../datastore/snapshots.ts';
+import type { VolumeAttributes, VolumeInfo } from '../../driver.ts';
+import { notFound } from './dir-files.ts';
+
+const prefix = 'backup/';
+
+export class DirDatastore extends FolderDatastore {
+  /** Does the volume name mean one of them? */
+  has(name: string): boolean {
+    return name.startsWith(prefix) && isDeduplicated(name);
+  }
+
+  async list(vmid?: number): Promise<VolumeInfo[]> {
+    return (await listSnapshots(this.place, vmid)).map(volumeOf);
+  }
+
+  async info(name: string): Promise<VolumeInfo> {
+    const found = await snapshotInfo(this.place, name.slice(prefix.length));
+    if (!found) throw notFound(name);
+    return volumeOf(found);
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.info(name);
+    await removeSnapshot(this.place, name.slice(prefix.length));
+  }
+
+  async setAttributes(name: string, attributes: VolumeAttributes): Promise<void> {
+    await this.info(name);
+    const snapshot = name.slice(prefix.length);
+    if (attributes.notes !== undefined)
+      await changeManifest(`${this.place}/${snapshot}`, { notes: attributes.notes });
+    if (attributes.protected !== undefined) await protectSnapshot(this.place, snapshot, attributes.protected);
+  }
+}
+
+export const volumeOf = ({ name, type, vmid, time, size, notes, ...info }: SnapshotInfo): VolumeInfo => ({
+  ...{ name: prefix + name, content: 'backup', format: `pbs-${type}`, size, used: size, vmid, ctime: time },
+  ...(notes === undefined ? {} : { notes }),
+  ...(info.protected ? { protected: true } : {}),
+  ...(info.verified === undefined ? {} : { verified: info.verified }),
+  ...(info.immutableUntil === undefined ? {} : { immutableUntil: info.immutableUntil }),
+  ...(info.encrypted === undefined ? {} : { encrypted: info.encrypted }),
+});

@@ -1,0 +1,409 @@
+/**
+ * Storage type `dir`: volumes are files below a folder, laid out as Proxmox VE has it, so that folders of either can
+ * be used by both. Images are qcow2 (snapshots, linked clones), raw or vmdk.
+ */
+
+import type { Stats } from 'node:fs';
+import { lstat, rm, rmdir, statfs, unlink } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import {
+  type FileContent,
+  type FileName,
+  fileContents,
+  formatImageName,
+  type ImageFormat,
+  type ImageName,
+} from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { errorCode, type Owner, writeFileAtomic } from '../../../host/files.ts';
+import { findUser, guestUser } from '../../../host/process/users.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { backupLogOf } from '../../backup-log.ts';
+import type { DataKey } from '../../datastore/data-key.ts';
+import type {
+  AllocateRequest,
+  ContentType,
+  ImageSource,
+  LayeredSnapshots,
+  LinkedCloneOptions,
+  QemuBlockSource,
+  RenameOptions,
+  StorageCapabilities,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+  VolumeAttributes,
+  VolumeInfo,
+} from '../../driver.ts';
+import { readImageHeader } from '../../images/image-header.ts';
+import { volumeSizeFor } from '../../images/luks.ts';
+import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
+import { isOn } from '../../storage-config.ts';
+import { removeStale, stagingPath } from '../../uploads/staging.ts';
+import { withVolumeRules } from '../../volumes.ts';
+import { LayerSnapshots } from '../layer-snapshots.ts';
+import { demandMounted } from '../mount-point.ts';
+import { adoptFile } from './dir-adopt.ts';
+import { DirDatastore } from './dir-datastore.ts';
+import { claim, exists, giveToGuests, makeFolder, seal, statInside, takeImageName } from './dir-files.ts';
+import { FileLayers, unfinishedLayer } from './dir-layers.ts';
+import { DirLayout, folderMode } from './dir-layout.ts';
+import { DirList, notesEnding, protectedEnding } from './dir-list.ts';
+import { type DirSnapshots, InternalSnapshots, type SnapshotImage } from './dir-snapshots.ts';
+
+const allFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const satisfies readonly ImageFormat[];
+
+export interface DirOptions {
+  /** Owner of images; default: the system user of guests, where it exists. */
+  readonly owner?: Owner;
+  /** For new deduplicated backups. */
+  readonly encryptionKey?: DataKey | undefined;
+}
+
+export function createDirDriver(config: StorageConfig, options: DirOptions = {}): StorageDriver {
+  return withVolumeRules(config.storage, new DirDriver(config, options));
+}
+
+/** Without the rules of volumes.ts, for drivers that stand on this one. */
+export function createPlainDirDriver(config: StorageConfig, options: DirOptions = {}): StorageDriver {
+  return new DirDriver(config, options);
+}
+
+class DirDriver implements StorageDriver {
+  readonly capabilities: StorageCapabilities;
+  private readonly storage: string;
+  private readonly properties: Readonly<Record<string, string>>;
+  private readonly layout: DirLayout;
+  private readonly contents: DirList;
+  private readonly owner: Owner | undefined;
+  private readonly snapshots: DirSnapshots;
+  readonly layers?: LayeredSnapshots;
+  readonly datastore: DirDatastore;
+
+  constructor(config: StorageConfig, options: DirOptions) {
+    const { path, format, shared, 'content-dirs': contentDirs } = config.properties;
+    if (!path?.startsWith('/')) {
+      throw new RyokanError(
+        'state',
+        msg('storage.noPath')`storage '${config.storage}' has no absolute path in storage.cfg`,
+      );
+    }
+    this.storage = config.storage;
+    this.properties = config.properties;
+    this.layout = new DirLayout(path, contentDirs);
+    this.contents = new DirList(this.layout);
+    this.datastore = new DirDatastore(this.layout.folder('backup'), {
+      isTarget: isOn(config.properties.deduplicate),
+      key: options.encryptionKey,
+      immutableDays: Number(config.properties['immutable-days'] ?? 0),
+    });
+    this.owner = options.owner ?? findUser(guestUser);
+    const layered = isOn(config.properties['snapshot-as-volume-chain']);
+    const layers = new LayerSnapshots(new FileLayers(this.owner));
+    this.snapshots = layered ? layers : new InternalSnapshots();
+    if (layered) this.layers = layers.live((name) => this.liveImage(name));
+    this.capabilities = {
+      content: ['images', 'rootdir', ...fileContents],
+      imageFormats: [...allFormats].sort((a, b) => Number(b === format) - Number(a === format)),
+      flatNames: false,
+      localPath: true,
+      shared: isOn(shared),
+      snapshot: ['qcow2'],
+      liveSnapshot: layered ? 'layers' : 'qemu',
+      rollbackToNewestOnly: false,
+      linkedClone: ['raw', 'qcow2', 'vmdk'],
+      snapshotClone: [],
+      independentClones: [],
+      resize: true,
+      directIo: true,
+      thin: true,
+      incrementalSend: false,
+      attributes: ['backup'],
+    };
+  }
+
+  async activate(): Promise<void> {
+    await this.demandMounted();
+    const { root } = this.layout;
+    if (this.mayMake('create-base-path')) await makeFolder(root, root, 0o755);
+    else await statfs(root);
+    if (!this.mayMake('create-subdirs')) return;
+    for (const content of ['images', ...fileContents] as const) {
+      await makeFolder(root, this.layout.folder(content), folderMode(content));
+    }
+  }
+
+  async deactivate(): Promise<void> {}
+
+  async status(): Promise<StorageStatus> {
+    await this.demandMounted();
+    const { bsize, blocks, bfree, bavail } = await statfs(this.layout.root);
+    return { total: blocks * bsize, used: (blocks - bfree) * bsize, available: bavail * bsize, active: true };
+  }
+
+  async list(filter: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
+    const files = await this.contents.list(filter);
+    if (filter.content !== undefined && filter.content !== 'backup') return files;
+    return [...files, ...(await this.datastore.list(filter.vmid))];
+  }
+
+  async info(name: string): Promise<VolumeInfo> {
+    if (this.datastore.has(name)) return this.datastore.info(name);
+    const { volume, path, stats } = await this.find(name);
+    return volume.kind === 'image'
+      ? this.contents.image(volume, path, stats)
+      : this.contents.file(volume, path, stats);
+  }
+
+  async allocate({ vmid, name, size, onStaged, onPlaced, ...request }: AllocateRequest): Promise<string> {
+    const format = request.format as ImageFormat;
+    const preallocation = this.properties.preallocation as Preallocation | undefined;
+    const make = (path: string) => {
+      onStaged?.(path);
+      const encrypted = format === 'luks';
+      const bytes = volumeSizeFor(format, size);
+      return createImage(path, { format: encrypted ? 'raw' : format, size: bytes, preallocation });
+    };
+    return this.place(vmid, format, name, make, onPlaced);
+  }
+
+  async remove(name: string): Promise<void> {
+    if (this.datastore.has(name)) return this.datastore.remove(name);
+    const { volume, path } = await this.find(name);
+    if (volume.kind === 'image') {
+      const layers = volume.format === 'qcow2' ? await this.snapshots.companions({ name, path }) : [];
+      // Before the image itself: a removal that fails leaves a volume that can be removed again.
+      await rm(unfinishedLayer({ path }), { force: true });
+      await unlink(path);
+      for (const layer of layers) await unlink(layer);
+      // Fails while other images are in it, which is right.
+      await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
+      return;
+    }
+    await unlink(path);
+    if (volume.content !== 'backup') return;
+    await rm(path + notesEnding, { force: true });
+    await rm(backupLogOf(path), { force: true });
+  }
+
+  path(name: string): string {
+    return this.layout.locate(name).path;
+  }
+
+  blockSource(name: string): QemuBlockSource {
+    return { driver: 'file', filename: this.path(name) };
+  }
+
+  /** Images that Proxmox VE has made belong to root, as whom no guest runs here; so do the layers below them. */
+  async prepare(name: string): Promise<void> {
+    const { volume, path } = this.layout.locate(name);
+    if (volume.kind !== 'image' || volume.format === 'subvol' || !this.owner) return;
+    const isInside = (file: string) =>
+      statInside(this.layout.folder('images'), file, name).then(
+        () => true,
+        () => false,
+      );
+    let next = path;
+    while ((await isInside(next)) && (await giveToGuests(next, this.owner))) {
+      const header = await readImageHeader(next, 'qcow2').catch(() => undefined);
+      next = header?.backingFile === undefined ? '' : resolve(dirname(next), header.backingFile);
+    }
+  }
+
+  async resize(name: string, size: number, isOpen = false): Promise<void> {
+    const { volume, path } = await this.findImage(name);
+    if (volume.format === 'vmdk') {
+      throw new RyokanError(
+        'unsupported',
+        msg(
+          'storage.imageFormat',
+        )`storage '${this.storage}' does not support ${'growing'} in format '${'vmdk'}'; possible: ${'raw, qcow2'}`,
+      );
+    }
+    const { format } = volume;
+    if (!isOpen) await resizeImage(path, format === 'luks' ? 'raw' : format, volumeSizeFor(format, size));
+  }
+
+  async snapshotCreate(name: string, snapshot: string): Promise<void> {
+    await this.snapshots.create(await this.findSnapshotted(name), snapshot);
+  }
+
+  async snapshotDelete(name: string, snapshot: string): Promise<void> {
+    await this.snapshots.delete(await this.findSnapshotted(name), snapshot);
+  }
+
+  async snapshotRollback(name: string, snapshot: string): Promise<void> {
+    await this.snapshots.rollback(await this.findSnapshotted(name), snapshot);
+  }
+
+  async snapshotList(name: string): Promise<string[]> {
+    return this.snapshots.list(await this.findSnapshotted(name));
+  }
+
+  async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
+    return this.snapshots.source(await this.findSnapshotted(name), snapshot);
+  }
+
+  async makeBase(name: string): Promise<string> {
+    const { volume, path, stats } = await this.findImage(name);
+    await this.demandNoLayers(name, path);
+    const file = volume.file.replace(/^vm-/, 'base-');
+    const { parent } = await this.contents.image(volume, path, stats);
+    const base: ImageName = { ...volume, file, isBase: true };
+    const baseName = formatImageName(base);
+    if (!(await claim(path, this.layout.imagePath(base)))) throw exists(baseName);
+    await seal(this.layout.imagePath(base), 0o440, this.owner);
+    return parent === undefined ? baseName : `${parent}/${baseName}`;
+  }
+
+  async linkedClone(base: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
+    const { volume } = await this.findImage(base);
+    const backing = { file: this.layout.backingFileOf(volume), format: volume.format };
+    const make = (path: string) => {
+      options.onStaged?.(path);
+      return createImage(path, { format: 'qcow2', backing });
+    };
+    const onPlaced = (own: string) => options.onPlaced?.(`${formatImageName(volume)}/${own}`);
+    const name = await this.place(vmid, 'qcow2', undefined, make, onPlaced);
+    // The base may have been removed after it was found and before this clone could be seen by that removal.
+    await this.findImage(base).catch(async (error: unknown) => {
+      await unlink(this.path(name));
+      throw error;
+    });
+    return `${formatImageName(volume)}/${name}`;
+  }
+
+  async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
+    const { volume, path, stats } = await this.findImage(name);
+    await this.demandNoLayers(name, path);
+    const { parent } = await this.contents.image(volume, path, stats);
+    const named = (own: string) => (parent === undefined ? own : `${parent}/${own}`);
+    const onPlaced = (own: string) => options.onPlaced?.(named(own));
+    await makeFolder(this.layout.root, this.layout.imageFolder(vmid), folderMode('images'));
+    const file = await this.claimName(vmid, volume.format, options.name, path, onPlaced);
+    await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
+    return named(`${vmid}/${file}`);
+  }
+
+  async adopt(
+    content: ContentType,
+    fileName: string,
+    sourcePath: string,
+    task?: TaskContext,
+  ): Promise<string> {
+    return adoptFile(this.layout, content as FileContent, fileName, sourcePath, task);
+  }
+
+  async setAttributes(name: string, attributes: VolumeAttributes): Promise<void> {
+    if (this.datastore.has(name)) return this.datastore.setAttributes(name, attributes);
+    const { path } = await this.find(name);
+    const { notes } = attributes;
+    if (notes === '') await rm(path + notesEnding, { force: true });
+    else if (notes !== undefined) await writeFileAtomic(path + notesEnding, notes, { mode: 0o600 });
+    if (attributes.protected === true) await writeFileAtomic(path + protectedEnding, '', { mode: 0o600 });
+    if (attributes.protected === false) await rm(path + protectedEnding, { force: true });
+  }
+
+  async stagingFolder(content: FileContent): Promise<string> {
+    const folder = this.layout.folder(content);
+    await makeFolder(this.layout.root, folder, folderMode(content));
+    await removeStale(folder);
+    return folder;
+  }
+
+  /** Makes an image beside its later name and claims the name, or the next free one, when it is whole. */
+  private async place(
+    vmid: number,
+    format: ImageFormat,
+    wanted: string | undefined,
+    make: (path: string) => Promise<void>,
+    onPlaced?: (name: string) => void,
+  ): Promise<string> {
+    const folder = this.layout.imageFolder(vmid);
+    for (let attempt = 1; ; attempt++) {
+      await makeFolder(this.layout.root, folder, folderMode('images'));
+      await removeStale(folder);
+      const staged = stagingPath(folder, `.${format}`);
+      try {
+        await make(staged);
+        await seal(staged, 0o600, this.owner);
+        return `${vmid}/${await this.claimName(vmid, format, wanted, staged, onPlaced)}`;
+      } catch (error) {
+        // The folder goes with the guest's last image, which may have been removed in between.
+        if (attempt >= 3 || (await isThere(folder))) throw error;
+      } finally {
+        await rm(staged, { force: true });
+        await rmdir(folder).catch(() => {});
+      }
+    }
+  }
+
+  private async claimName(
+    vmid: number,
+    format: ImageFormat,
+    wanted: string | undefined,
+    staged: string,
+    onPlaced?: (name: string) => void,
+  ): Promise<string> {
+    const take = (file: string) => claim(staged, pathOf(file), () => onPlaced?.(`${vmid}/${file}`));
+    const pathOf = (file: string) => this.layout.imagePath({ vmid, file, format, folder: true });
+    return takeImageName(this.layout, { vmid, format, wanted }, take);
+  }
+
+  private async find(
+    name: string,
+  ): Promise<{ readonly volume: ImageName | FileName; readonly path: string; readonly stats: Stats }> {
+    const { volume, path } = this.layout.locate(name);
+    return { volume, path, stats: await statInside(this.layout.root, path, name) };
+  }
+
+  private async findImage(
+    name: string,
+  ): Promise<{ readonly volume: ImageName; readonly path: string; readonly stats: Stats }> {
+    const { volume, path, stats } = await this.find(name);
+    if (volume.kind !== 'image')
+      throw new RyokanError('unsupported', msg('storage.notImage')`volume '${name}' is not a disk image`);
+    return { volume, path, stats };
+  }
+
+  private async findSnapshotted(name: string): Promise<SnapshotImage> {
+    const { path } = await this.findImage(name);
+    return { name, path };
+  }
+
+  /** The image of a running guest; a snapshot that broke off may have taken its name away. */
+  private async liveImage(name: string): Promise<SnapshotImage> {
+    try {
+      return await this.findSnapshotted(name);
+    } catch (error) {
+      if (!(error instanceof RyokanError) || error.code !== 'not-found') throw error;
+      return { name, path: this.path(name) };
+    }
+  }
+
+  /** Layers name each other by their files, so that an image with snapshots keeps its name. */
+  private async demandNoLayers(name: string, path: string): Promise<void> {
+    if ((await this.snapshots.companions({ name, path })).length === 0) return;
+    throw new RyokanError('state', msg('storage.hasSnapshots')`'${name}' has snapshots. Remove them first.`);
+  }
+
+  private demandMounted(): Promise<void> {
+    return demandMounted(this.storage, this.layout.root, this.properties.is_mountpoint);
+  }
+
+  private mayMake(property: 'create-base-path' | 'create-subdirs'): boolean {
+    const value = this.properties[property] ?? this.properties.mkdir;
+    return value === undefined || isOn(value);
+  }
+}
+
+async function isThere(path: string): Promise<boolean> {
+  try {
+    await lstat(path);
+    return true;
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT') return false;
+    throw error;
+  }
+}

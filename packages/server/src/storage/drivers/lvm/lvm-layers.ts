@@ -1,0 +1,192 @@
+/**
+ * Snapshots of images on logical volumes of full size, each a volume of its own with qcow2 on it, named as Proxmox VE 9 names them:
+ *
+ *     vm-100-disk-0.qcow2             the current state
+ *     snap_vm-100-disk-0_two.qcow2    what snapshot `two` keeps
+ *
+ * Volumes cannot be exchanged in one step. The new one waits as `new_NAME`, and the one that goes is `old_NAME`; `settle` brings in
+ * order what a kill has left between two steps, and until then `shownAs` has the image under its name.
+ */
+import { basename, dirname, join } from 'node:path';
+import type { QemuBlockSource } from '../../driver.ts';
+import { readImageHeader } from '../../images/image-header.ts';
+import { createImage } from '../../images/qemu-img.ts';
+import type { FlatSnapshots } from '../block-base.ts';
+import type { SnapshotImage } from '../dir/dir-snapshots.ts';
+import { damaged, type Layer, type LayerSnapshots, type LayerStore, type Moved } from '../layer-snapshots.ts';
+
+/** What the layers need of their volume group. Names are those of logical volumes. */
+export interface LayerVolumes {
+  volumes(): Promise<readonly Readonly<Record<'lv_name' | 'lv_time' | 'lv_attr', string>>[]>;
+  /** No other process and no other node changes the group meanwhile. */
+  exclusive<T>(work: () => Promise<T>): Promise<T>;
+  /** A volume with room for a qcow2 image of `size` bytes, switched on and open to the guests' user. */
+  make(name: string, size: number): Promise<void>;
+  /** Grows it when that is needed. */
+  makeRoom(name: string, size: number): Promise<void>;
+  call(name: string, to: string): Promise<void>;
+  removeVolumes(...names: readonly string[]): Promise<void>;
+  prepare(name: string): Promise<void>;
+}
+
+const fresh = 'new_';
+const gone = 'old_';
+const step = /^(?:new|old)_/;
+
+const stem = (file: string): string => file.replace(/\.qcow2$/, '');
+
+/** The snapshot that a volume keeps of an image, by its name. */
+const snapshotIn = (name: string, image: string): string | undefined => {
+  const start = `snap_${stem(image)}_`;
+  return name.startsWith(start) && name.endsWith('.qcow2') ? stem(name).slice(start.length) : undefined;
+};
+
+export class VolumeLayers implements LayerStore {
+  constructor(private readonly group: LayerVolumes) {}
+
+  async layers({ path }: SnapshotImage): Promise<Layer[]> {
+    const image = basename(path);
+    await this.settle(image);
+    const layers: Layer[] = [];
+    for (const { lv_name: name, lv_time: born } of await this.group.volumes()) {
+      const snapshot = snapshotIn(name, image);
+      if (snapshot === undefined && name !== image) continue;
+      await this.group.prepare(name);
+      const own = join(dirname(path), name);
+      const header = await readImageHeader(own, 'qcow2');
+      if (!header) throw damaged(own);
+      layers.push({
+        ...{ path: own, size: header.virtualSize, born: Number(born) },
+        ...(snapshot === undefined ? {} : { snapshot }),
+        ...(header.backingFile === undefined ? {} : { backing: header.backingFile }),
+      });
+    }
+    return layers;
+  }
+
+  layerPath({ path }: SnapshotImage, snapshot: string): string {
+    return join(dirname(path), `snap_${stem(basename(path))}_${snapshot}.qcow2`);
+  }
+
+  source(path: string): QemuBlockSource {
+    return { driver: 'host_device', filename: path };
+  }
+
+  cover(image: SnapshotImage, current: Layer, snapshot: string, moved: Moved): Promise<void> {
+    const file = basename(image.path);
+    const aside = this.layerPath(image, snapshot);
+    return this.group.exclusive(async () => {
+      await this.makeLayer(image, { ...current, path: aside });
+      await this.group.call(file, basename(aside));
+      await moved(aside);
+      await this.group.call(fresh + file, file);
+    });
+  }
+
+  uncover(image: SnapshotImage, snapshot: string, moved: Moved): Promise<void> {
+    const file = basename(image.path);
+    const aside = basename(this.layerPath(image, snapshot));
+    return this.group.exclusive(async () => {
+      const names = await this.names();
+      if (names.has(fresh + file)) await this.group.removeVolumes(fresh + file);
+      if (!names.has(aside)) return;
+      if (names.has(file)) await this.group.removeVolumes(file);
+      await this.group.call(aside, file);
+      await moved(image.path);
+    });
+  }
+
+  layOn(image: SnapshotImage, layer: Layer): Promise<void> {
+    const file = basename(image.path);
+    return this.group.exclusive(async () => {
+      await this.makeLayer(image, layer);
+      await this.group.call(file, gone + file);
+      await this.group.call(fresh + file, file);
+      await this.group.removeVolumes(gone + file);
+    });
+  }
+
+  makeRoom(lower: Layer, upper: Layer): Promise<void> {
+    return this.group.exclusive(() => this.group.makeRoom(basename(lower.path), upper.size));
+  }
+
+  replace(lower: Layer, upper: Layer): Promise<void> {
+    const file = basename(upper.path);
+    return this.group.exclusive(async () => {
+      await this.group.call(file, gone + file);
+      await this.group.call(basename(lower.path), file);
+      // A running guest has it open for a moment yet; then the next look at the image removes it.
+      await this.group.removeVolumes(gone + file).catch(() => {});
+    });
+  }
+
+  drop({ path }: Layer): Promise<void> {
+    return this.group.exclusive(() => this.group.removeVolumes(basename(path)));
+  }
+
+  async companions({ path }: SnapshotImage): Promise<string[]> {
+    const image = basename(path);
+    const isOwn = (name: string) =>
+      snapshotIn(name.replace(step, ''), image) !== undefined || name.replace(step, '') === image;
+    return [...(await this.names())]
+      .filter((name) => name !== image && isOwn(name))
+      .map((name) => join(dirname(path), name));
+  }
+
+  /** The image that a volume is in a list; one that is about to take the place of an image that is away is that image. */
+  shownAs(name: string, names: ReadonlySet<string>): string {
+    const file = name.replace(step, '');
+    const isNext = name.startsWith(fresh) || !names.has(fresh + file);
+    return file !== name && !names.has(file) && isNext ? file : name;
+  }
+
+  /** Ends what was broken off between two steps of a change of this image or its snapshots. */
+  async settle(image: string): Promise<void> {
+    const isLeft = ({ lv_name: name, lv_attr: attributes }: { lv_name: string; lv_attr: string }) => {
+      const file = name.replace(step, '');
+      const isOpen = attributes[5] === 'o';
+      return file !== name && !isOpen && (file === image || snapshotIn(file, image) !== undefined);
+    };
+    if (!(await this.group.volumes()).some(isLeft)) return;
+    await this.group.exclusive(async () => {
+      const names = await this.names();
+      // New ones first: what they were to replace is no longer needed then.
+      const left = (await this.group.volumes()).filter(isLeft).map((row) => row.lv_name);
+      for (const name of left.sort()) {
+        const file = name.replace(step, '');
+        if (names.has(file)) await this.group.removeVolumes(name);
+        else await this.group.call(name, file);
+        names.add(file);
+      }
+    });
+  }
+
+  /** An empty image for the place of the current one. */
+  private async makeLayer(image: SnapshotImage, layer: Layer): Promise<void> {
+    const name = fresh + basename(image.path);
+    if ((await this.names()).has(name)) await this.group.removeVolumes(name);
+    await this.group.make(name, layer.size);
+    const backing = { file: basename(layer.path), format: 'qcow2' as const };
+    const empty = { format: 'qcow2', size: layer.size, backing, subclusters: false } as const;
+    await createImage(join(dirname(image.path), name), empty);
+  }
+
+  private async names(): Promise<Set<string>> {
+    return new Set((await this.group.volumes()).map((row) => row.lv_name));
+  }
+}
+
+/** The snapshots as those of a storage with flat names. */
+export function chainSnapshots(
+  layered: LayerSnapshots,
+  imageOf: (file: string) => SnapshotImage,
+): FlatSnapshots {
+  return {
+    list: async (file) => (file.endsWith('.qcow2') ? layered.list(imageOf(file)) : []),
+    create: (file, snapshot) => layered.create(imageOf(file), snapshot),
+    delete: (file, snapshot) => layered.delete(imageOf(file), snapshot),
+    rollback: (file, snapshot) => layered.rollback(imageOf(file), snapshot),
+    source: async (file, snapshot) => (await layered.source(imageOf(file), snapshot)).source,
+    clone: () => Promise.reject(new Error('volumes of full size have no clones')),
+  };
+}

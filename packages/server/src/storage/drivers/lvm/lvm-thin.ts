@@ -1,0 +1,140 @@
+/**
+ * Storage type `lvmthin`: images are thin volumes of one pool, named and tagged as Proxmox VE has them. Snapshots are volumes
+ * `snap_<image>_<snapshot>` in the same pool.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type {
+  DriverHost,
+  QemuBlockSource,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+} from '../../driver.ts';
+import { lvm } from '../../tools/lvm.ts';
+import { createFlatDriver, type FlatBackend, type FlatSnapshots, type FlatVolume } from '../block-base.ts';
+import { facts, type LogicalVolume, VolumeGroup } from './lvm.ts';
+
+export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
+  createFlatDriver(config, new ThinPool(config, host));
+
+/** A rollback makes the new state beside the old one; what is left of one that broke off takes the image's place. */
+const restored = 'restored_';
+
+class ThinPool extends VolumeGroup {
+  override readonly capabilities: FlatBackend['capabilities'];
+  override readonly snapshots: FlatSnapshots;
+  private readonly pool: string;
+
+  constructor(config: StorageConfig, host: DriverHost) {
+    super(config, host);
+    this.pool = config.properties.thinpool ?? '';
+    this.snapshots = new ThinSnapshots(this);
+    this.capabilities = {
+      ...{ imageFormats: ['raw'], localPath: true, shared: false, snapshot: ['raw'] },
+      ...{ liveSnapshot: 'storage', rollbackToNewestOnly: false },
+      ...{ linkedClone: ['raw'], snapshotClone: ['raw'], independentClones: ['raw'] },
+      ...{ resize: true, directIo: true, thin: true, incrementalSend: false },
+    };
+  }
+
+  override async status(): Promise<StorageStatus> {
+    const rows = await super.volumes();
+    const pool = rows.find((row) => row.lv_name === this.pool);
+    if (!pool?.lv_attr.startsWith('t')) {
+      throw new RyokanError(
+        'state',
+        msg('storage.noThinPool')`The volume group '${this.group}' has no thin pool '${this.pool}'.`,
+      );
+    }
+    const total = Number(pool.lv_size);
+    const used = written(pool);
+    const disks = rows.filter((row) => row.pool_lv === this.pool && !row.lv_name.startsWith('snap_'));
+    const provisioned = disks.reduce((sum, row) => sum + Number(row.lv_size), 0);
+    const metadata = Number(pool.metadata_percent || 0) / 100;
+    return { total, used, available: total - used, active: true, provisioned, metadata };
+  }
+
+  /** Those of this pool, snapshots among them. */
+  override async volumes(): Promise<LogicalVolume[]> {
+    return (await super.volumes()).filter((row) => row.pool_lv === this.pool);
+  }
+
+  override async list(): Promise<FlatVolume[]> {
+    const rows = await this.volumes();
+    const names = new Set(rows.map((row) => row.lv_name));
+    const left = rows.find(
+      ({ lv_name: name }) => name.startsWith(restored) && !names.has(name.slice(restored.length)),
+    );
+    if (!left) return rows.map((row) => ({ ...facts(row), used: written(row) }));
+    await this.takePlace(left.lv_name.slice(restored.length));
+    return this.list();
+  }
+
+  override create(file: string, size: number): Promise<boolean> {
+    return this.lvcreate(file, ['--virtualsize', `${size}b`, '--thinpool', this.nameOf(this.pool)]);
+  }
+
+  override async remove(file: string): Promise<void> {
+    const snapshots = await this.snapshots.list(file);
+    await this.removeVolumes(file, ...snapshots.map((name) => snapshotOf(file, name)));
+  }
+
+  clone(file: string, args: readonly string[]): Promise<boolean> {
+    return this.lvcreate(file, args);
+  }
+
+  /** Ends a rollback. Two processes can find the same one unfinished: one of them is second. */
+  async takePlace(file: string): Promise<void> {
+    await lvm('lvrename', [this.group, restored + file, file]).catch(async (error: unknown) => {
+      if (!(await this.volumes()).some((row) => row.lv_name === file)) throw error;
+    });
+  }
+}
+
+/** A thin snapshot is a volume of its own, which may outlive what it was made of. */
+class ThinSnapshots implements FlatSnapshots {
+  constructor(private readonly pool: ThinPool) {}
+
+  async list(file: string): Promise<string[]> {
+    const start = snapshotOf(file, '');
+    return (await this.pool.volumes())
+      .filter((row) => row.lv_name.startsWith(start))
+      .sort((a, b) => Number(a.thin_id) - Number(b.thin_id))
+      .map((row) => row.lv_name.slice(start.length));
+  }
+
+  async create(file: string, snapshot: string): Promise<void> {
+    await this.copy(file, snapshotOf(file, snapshot), 'r');
+  }
+
+  async delete(file: string, snapshot: string): Promise<void> {
+    await this.pool.removeVolumes(snapshotOf(file, snapshot));
+  }
+
+  async rollback(file: string, snapshot: string): Promise<void> {
+    await this.copy(snapshotOf(file, snapshot), restored + file, 'rw');
+    await this.pool.removeVolumes(file);
+    await this.pool.takePlace(file);
+  }
+
+  async source(file: string, snapshot: string): Promise<QemuBlockSource> {
+    await this.pool.prepare(snapshotOf(file, snapshot));
+    return this.pool.source(snapshotOf(file, snapshot));
+  }
+
+  clone(base: string, snapshot: string | undefined, to: string): Promise<boolean> {
+    return this.copy(snapshot === undefined ? base : snapshotOf(base, snapshot), to, 'rw');
+  }
+
+  private copy(file: string, to: string, permission: 'r' | 'rw'): Promise<boolean> {
+    const options = ['--snapshot', '--setactivationskip', 'n', '--permission', permission];
+    return this.pool.clone(to, [...options, this.pool.nameOf(file)]);
+  }
+}
+
+const snapshotOf = (file: string, snapshot: string): string => `snap_${file}_${snapshot}`;
+
+/** Bytes that a thin volume or pool has taken. */
+const written = (row: LogicalVolume): number =>
+  Math.round((Number(row.lv_size) * Number(row.data_percent || 0)) / 100);

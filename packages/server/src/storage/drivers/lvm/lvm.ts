@@ -1,0 +1,238 @@
+/**
+ * Storage type `lvm`: images are logical volumes of full size, named and tagged as Proxmox VE has them. With the option
+ * `snapshot-as-volume-chain` they hold qcow2 images, whose snapshots are volumes of their own (lvm-layers.ts).
+ */
+import { basename } from 'node:path';
+import { run } from '../../../host/process/exec.ts';
+import { forgetLooks } from '../../../util/operation-cache.ts';
+import type {
+  DriverHost,
+  LayeredSnapshots,
+  QemuBlockSource,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+} from '../../driver.ts';
+import { readImageHeader } from '../../images/image-header.ts';
+import { createImage, resizeImage } from '../../images/qemu-img.ts';
+import { isOn } from '../../storage-config.ts';
+import { lvm, lvmReport } from '../../tools/lvm.ts';
+import {
+  createFlatDriver,
+  type FlatBackend,
+  type FlatSnapshots,
+  type FlatVolume,
+  unlessTaken,
+} from '../block-base.ts';
+import { isThere, openToGuests } from '../device.ts';
+import { LayerSnapshots } from '../layer-snapshots.ts';
+import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
+
+export const createLvmDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
+  createFlatDriver(config, new VolumeGroup(config, host));
+
+const fields = [
+  ...['lv_name', 'lv_size', 'lv_attr', 'lv_time', 'lv_tags'],
+  ...['pool_lv', 'data_percent', 'metadata_percent', 'thin_id', 'vg_size', 'vg_free'],
+] as const;
+export type LogicalVolume = Readonly<Record<(typeof fields)[number], string>>;
+
+const mib = 1024 ** 2;
+/** What a qcow2 image of this size can grow to, with its tables; in whole MiB, since LVM takes no broken sectors. */
+export const roomFor = (size: number): number => Math.ceil((size + size / 4096) / mib + 4) * mib;
+const isQcow2 = (file: string): boolean => file.endsWith('.qcow2');
+/** A volume whose image is not made yet. */
+const unfinished = (file: string): string => `tmp_${file}`;
+
+const tagOf = (file: string): string => `pve-vm-${/-(\d+)-/.exec(file)?.[1] ?? '0'}`;
+
+export class VolumeGroup implements FlatBackend {
+  readonly capabilities: FlatBackend['capabilities'];
+  readonly snapshots?: FlatSnapshots;
+  readonly layers?: LayeredSnapshots;
+  readonly group: string;
+  private readonly properties: StorageConfig['properties'];
+  private readonly chains: VolumeLayers;
+  private readonly host: DriverHost;
+
+  constructor({ properties }: StorageConfig, host: DriverHost) {
+    this.group = properties.vgname ?? '';
+    this.properties = properties;
+    this.host = host;
+    this.chains = new VolumeLayers(this);
+    const chained = isOn(properties['snapshot-as-volume-chain']);
+    if (chained) {
+      const layered = new LayerSnapshots(this.chains);
+      const image = (file: string) => ({ name: file, path: this.path(file) });
+      this.snapshots = chainSnapshots(layered, image);
+      this.layers = layered.live(async (file) => image(file));
+    }
+    this.capabilities = {
+      imageFormats: chained ? ['qcow2', 'raw'] : ['raw'],
+      localPath: true,
+      shared: isOn(properties.shared),
+      snapshot: chained ? ['qcow2'] : [],
+      liveSnapshot: chained ? 'layers' : 'storage',
+      rollbackToNewestOnly: false,
+      linkedClone: [],
+      snapshotClone: [],
+      independentClones: [],
+      resize: true,
+      directIo: true,
+      thin: false,
+      incrementalSend: false,
+    };
+  }
+
+  async activate(): Promise<void> {}
+
+  async status(): Promise<StorageStatus> {
+    // An empty group has no rows.
+    const [known] = await this.volumes();
+    const [row] = known ? [known] : await lvmReport('vgs', ['vg_size', 'vg_free'], this.group);
+    const total = Number(row?.vg_size);
+    const available = Number(row?.vg_free);
+    return { total, used: total - available, available, active: true };
+  }
+
+  async list(): Promise<FlatVolume[]> {
+    const tagged = isOn(this.properties.tagged_only);
+    const rows = (await this.volumes()).filter(
+      (row) => /^[-oO]/.test(row.lv_attr) && (!tagged || row.lv_tags.includes('pve-vm-')),
+    );
+    const names = new Set(rows.map((row) => row.lv_name));
+    return Promise.all(
+      rows.map(async (row) => {
+        const file = this.chains.shownAs(row.lv_name, names);
+        const own = { ...facts(row), file, used: Number(row.lv_size) };
+        return isQcow2(file) ? { ...own, size: (await this.diskSize(row.lv_name)) ?? own.size } : own;
+      }),
+    );
+  }
+
+  create(file: string, size: number, format: string): Promise<boolean> {
+    return this.exclusive(async () => {
+      if (format !== 'qcow2') return this.makeFull(file, size);
+      const names = (await this.volumes()).map((row) => row.lv_name);
+      if (names.includes(file)) return false;
+      const staged = unfinished(file);
+      if (names.includes(staged)) await this.removeVolumes(staged);
+      await this.make(staged, size);
+      await createImage(this.path(staged), { format, size });
+      await this.call(staged, file);
+      return true;
+    });
+  }
+
+  async remove(file: string): Promise<void> {
+    const image = { name: file, path: this.path(file) };
+    const layers = isQcow2(file) ? (await this.chains.companions(image)).map((path) => basename(path)) : [];
+    const all = (await this.volumes()).map((row) => row.lv_name);
+    const own = [file, ...layers].filter((name) => all.includes(name));
+    // The next guest that gets the space could read what is there.
+    if (isOn(this.properties.saferemove)) {
+      for (const name of own) {
+        await this.prepare(name);
+        await run('blkdiscard', ['--zeroout', this.path(name)]);
+      }
+    }
+    await this.exclusive(() => this.removeVolumes(...own));
+  }
+
+  resize(file: string, size: number, isOpen: boolean): Promise<void> {
+    return this.exclusive(async () => {
+      if (!isQcow2(file)) return void (await lvm('lvextend', ['--size', `${size}b`, this.nameOf(file)]));
+      await this.makeRoom(file, size);
+      if (!isOpen) await resizeImage(this.path(file), 'qcow2', size);
+    });
+  }
+
+  rename(file: string, to: string): Promise<boolean> {
+    return this.exclusive(async () => {
+      if (!(await unlessTaken(this.call(file, to)))) return false;
+      if (tagOf(file) !== tagOf(to))
+        await lvm('lvchange', ['--deltag', tagOf(file), '--addtag', tagOf(to), this.nameOf(to)]);
+      return true;
+    });
+  }
+
+  async prepare(file: string): Promise<void> {
+    if (!(await isThere(this.path(file)))) {
+      if (isQcow2(file)) await this.chains.settle(file);
+      await this.switchOn(file);
+    }
+    await openToGuests(this.path(file));
+  }
+
+  path(file: string): string {
+    return `/dev/${this.group}/${file}`;
+  }
+
+  source(file: string): QemuBlockSource {
+    return { driver: 'host_device', filename: this.path(file) };
+  }
+
+  nameOf(file: string): string {
+    return `${this.group}/${file}`;
+  }
+
+  volumes(): Promise<LogicalVolume[]> {
+    return lvmReport('lvs', fields, this.group);
+  }
+
+  /** Other nodes change the same group: what LVM does on one, it keeps from no other. */
+  exclusive<T>(work: () => Promise<T>): Promise<T> {
+    const isGuarded = this.capabilities.shared || this.layers !== undefined;
+    if (!isGuarded) return work();
+    return this.host.exclusive(`lvm-${this.group}`, () => {
+      // What was seen before the wait may be another node's work by now.
+      forgetLooks();
+      return work();
+    });
+  }
+
+  /** For a qcow2 image of this size. */
+  async make(file: string, size: number): Promise<void> {
+    await this.makeFull(file, roomFor(size));
+    await openToGuests(this.path(file));
+  }
+
+  async makeRoom(file: string, size: number): Promise<void> {
+    const present = (await this.volumes()).find((row) => row.lv_name === file);
+    if (Number(present?.lv_size ?? 0) >= roomFor(size)) return;
+    await lvm('lvextend', ['--size', `${roomFor(size)}b`, this.nameOf(file)]);
+  }
+
+  /** Gives a volume another name. */
+  async call(file: string, to: string): Promise<void> {
+    await lvm('lvrename', [this.group, file, to]);
+  }
+
+  async removeVolumes(...files: readonly string[]): Promise<void> {
+    if (files.length > 0) await lvm('lvremove', ['--force', ...files.map((file) => this.nameOf(file))]);
+  }
+
+  protected lvcreate(file: string, args: readonly string[]): Promise<boolean> {
+    return unlessTaken(lvm('lvcreate', ['--yes', '--addtag', tagOf(file), '--name', file, ...args]));
+  }
+
+  private makeFull(file: string, size: number): Promise<boolean> {
+    // Switched on when it is opened, not by every node that sees the group when it boots.
+    const options = ['--setautoactivation', 'n', '--wipesignatures', 'y', '--size', `${size}b`];
+    return this.lvcreate(file, [...options, this.group]);
+  }
+
+  /** Of the disk in a qcow2 image; unknown while its volume is not switched on here. */
+  private async diskSize(file: string): Promise<number | undefined> {
+    const header = await readImageHeader(this.path(file), 'qcow2').catch(() => undefined);
+    return header?.virtualSize;
+  }
+
+  private async switchOn(file: string): Promise<void> {
+    await lvm('lvchange', ['--activate', 'y', '--ignoreactivationskip', this.nameOf(file)]);
+  }
+}
+
+export function facts(row: LogicalVolume): Omit<FlatVolume, 'used'> {
+  return { file: row.lv_name, size: Number(row.lv_size), ctime: Number(row.lv_time) };
+}

@@ -1,0 +1,152 @@
+/**
+ * Storage types `nfs` and `cifs`: a folder of a server, mounted by the node and laid out as a `dir` storage. A server that is
+ * gone lets every program that touches its files wait for ever, so this process never does: another one works there
+ * (network-storage.ts), which is ended when it does not answer in time.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { keyOf } from '../../datastore/data-key.ts';
+import type { Datastore } from '../../datastore/datastore.ts';
+import type {
+  DriverHost,
+  LayeredSnapshots,
+  QemuBlockSource,
+  StorageCapabilities,
+  StorageConfig,
+  StorageDriver,
+} from '../../driver.ts';
+import { createDirDriver } from '../dir/dir.ts';
+import type { AdoptingTask } from '../dir/dir-adopt.ts';
+import { cifsMount, type NetworkMount, nfsMount } from './network-mount.ts';
+import { FolderProcess, type RemoteMethod } from './network-process.ts';
+import { createNfsImagesDriver, kernelHasNfs } from './nfs-images.ts';
+
+export function createNfsDriver(config: StorageConfig, host: DriverHost): StorageDriver {
+  const onlyDisks = splitList(config.properties.content ?? 'images').every((one) => one === 'images');
+  // QEMU can do without the kernel.
+  return onlyDisks && !kernelHasNfs()
+    ? createNfsImagesDriver(config)
+    : new NetworkFolder(config, nfsMount(config), host);
+}
+
+export const createCifsDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
+  new NetworkFolder(config, cifsMount(config, host), host);
+
+class NetworkFolder implements StorageDriver {
+  readonly capabilities: StorageCapabilities;
+  readonly layers?: LayeredSnapshots;
+  readonly datastore?: Datastore;
+  /** Knows names and paths, and is never asked for more. */
+  private readonly names: StorageDriver;
+  private readonly process: FolderProcess;
+
+  constructor(
+    private readonly config: StorageConfig,
+    private readonly mount: NetworkMount,
+    host: DriverHost,
+  ) {
+    const properties = { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' };
+    const folder = { ...config, type: 'dir', properties };
+    this.names = createDirDriver(folder, { encryptionKey: keyOf(host) });
+    this.capabilities = this.names.capabilities;
+    if (this.names.datastore) this.datastore = this.names.datastore;
+    this.process = new FolderProcess(folder);
+    if (this.names.layers) this.layers = remoteLayers(this.process);
+  }
+
+  async activate(): Promise<void> {
+    await this.mount.mount();
+    await this.process.call('activate', []);
+  }
+
+  async deactivate(): Promise<void> {
+    this.process.end();
+    await this.mount.unmount();
+  }
+
+  path(name: string): string {
+    return this.names.path(name);
+  }
+
+  /**
+   * Without QEMU's locks: a server keeps those of a node that has failed for up to 90 s, and the guest could not start elsewhere before. Whose a
+   * guest is stands in the configuration.
+   */
+  blockSource(name: string): QemuBlockSource {
+    return { ...this.names.blockSource(name), locking: 'off' };
+  }
+
+  /** Files come by way of the node's own disk: nobody but the other process writes to the server. */
+  async stagingFolder(): Promise<undefined> {
+    return undefined;
+  }
+
+  readonly status = this.remote('status');
+  readonly list = this.remote('list');
+  readonly info = this.remote('info');
+  readonly prepare = this.remote('prepare');
+  readonly allocate = this.remote('allocate');
+  readonly remove = this.remote('remove');
+  readonly resize = this.remote('resize');
+  readonly snapshotCreate = this.remote('snapshotCreate');
+  readonly snapshotDelete = this.remote('snapshotDelete');
+  readonly snapshotRollback = this.remote('snapshotRollback');
+  readonly snapshotList = this.remote('snapshotList');
+  readonly snapshotSource = this.remote('snapshotSource');
+  readonly makeBase = this.remote('makeBase');
+  readonly linkedClone = this.remote('linkedClone');
+  readonly rename = this.remote('rename');
+  readonly setAttributes = this.remote('setAttributes');
+
+  adopt: StorageDriver['adopt'] = async (content, fileName, sourcePath, task) => {
+    const told: Omit<AdoptingTask, 'signal'> | undefined = task && {
+      progress: (...step) => task.progress(...step),
+      undo: (...change) => task.undo(...change),
+    };
+    const work = this.process.call('adopt', [content, fileName, sourcePath, told], task?.signal);
+    return (await work) as string;
+  };
+
+  private remote<Name extends RemoteMethod>(name: Name): StorageDriver[Name] {
+    const call = async (...args: unknown[]) => {
+      try {
+        return await this.process.call(name, args);
+      } catch (error) {
+        throw this.explained(error);
+      }
+    };
+    return call as StorageDriver[Name];
+  }
+
+  private explained(error: unknown): unknown {
+    const { code } = error as NodeJS.ErrnoException;
+    if (error instanceof RyokanError || (code !== 'EPERM' && code !== 'EACCES')) return error;
+    return new RyokanError(
+      'state',
+      msg(
+        'storage.serverRefuses',
+      )`storage '${this.config.storage}': the server denies access to its files. An NFS export needs the options rw and no_root_squash.`,
+      { cause: error },
+    );
+  }
+}
+
+function remoteLayers(process: FolderProcess): LayeredSnapshots {
+  const call = (name: keyof LayeredSnapshots) => async (volume: string, snapshot: string, live: object) =>
+    process.call(`layers.${name}`, [volume, snapshot, methodsOf(live)]);
+  return {
+    chain: (name) => process.call('layers.chain', [name]) as ReturnType<LayeredSnapshots['chain']>,
+    keeps: (...args) => process.call('layers.keeps', args) as Promise<boolean>,
+    create: call('create') as LayeredSnapshots['create'],
+    takeBack: call('takeBack') as LayeredSnapshots['takeBack'],
+    delete: call('delete') as LayeredSnapshots['delete'],
+  };
+}
+
+/** Methods of a class do not travel by themselves. */
+function methodsOf(live: object): object {
+  const target = live as Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>;
+  const names = ['moved', 'commit', 'stream'].filter((name) => typeof target[name] === 'function');
+  return Object.fromEntries(names.map((name) => [name, (...args: unknown[]) => target[name]?.(...args)]));
+}

@@ -1,0 +1,209 @@
+/** Mounts of network storages: when they are made, with which options, and what keeps their empty folders empty. */
+import { mkdir, rmdir } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ensureDir, writeFileAtomic } from '../../../host/files.ts';
+import { readMounts } from '../../../host/mount-table.ts';
+import { ExecError, run } from '../../../host/process/exec.ts';
+import { runTool } from '../../../host/process/tools.ts';
+import { findUser, guestUser } from '../../../host/process/users.ts';
+import { patience } from '../../../util/timeout-factor.ts';
+import type { DriverHost, StorageConfig } from '../../driver.ts';
+import { mountPointOf } from '../../storage-config.ts';
+
+/** How long (ms) a server may take to accept a connection, and to mount. */
+const connectLimit = patience * 3000;
+const mountLimit = patience * 30_000;
+
+interface Description {
+  readonly storage: string;
+  readonly server: string;
+  readonly port: number;
+  /** As it stands in the table of mounts: `server:/export`, `//server/share`. */
+  readonly source: string;
+  readonly point: string;
+  readonly program: 'mount.nfs' | 'mount.cifs';
+  /** Called before each mount. */
+  readonly options: () => Promise<readonly string[]>;
+}
+
+/** A path without slashes at its end. */
+const withoutEnd = (path: string): string => path.replace(/(?<!\/)\/+$/, '');
+
+const portIn = (options: readonly string[], usual: number): number =>
+  Number(options.find((one) => one.startsWith('port='))?.slice(5) ?? usual);
+
+const holdsDisks = ({ properties }: StorageConfig): boolean =>
+  splitList(properties.content ?? 'images').some((one) => one === 'images' || one === 'rootdir');
+
+export function nfsMount(config: StorageConfig): NetworkMount {
+  const { server = '', export: folder = '', options = '' } = config.properties;
+  const wanted = options.split(',').filter(Boolean);
+  // A guest takes an error for a broken disk; who reads an ISO image is better off with one than waiting for ever.
+  const patience = holdsDisks(config) ? ['hard'] : ['soft', 'timeo=100'];
+  const host = server.includes(':') ? `[${server}]` : server;
+  return new NetworkMount({
+    storage: config.storage,
+    server,
+    port: portIn(wanted, 2049),
+    source: `${host}:${withoutEnd(folder) || '/'}`,
+    point: mountPointOf(config),
+    program: 'mount.nfs',
+    options: async () => [...patience, 'retry=0', 'nosuid', 'nodev', ...wanted],
+  });
+}
+
+export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount {
+  const {
+    server = '',
+    share = '',
+    subdir = '',
+    username,
+    domain,
+    smbversion,
+    options = '',
+  } = config.properties;
+  const wanted = options.split(',').filter(Boolean);
+  demandNoLogin(wanted);
+  return new NetworkMount({
+    storage: config.storage,
+    server,
+    port: portIn(wanted, 445),
+    source: `//${server}/${share}${withoutEnd(subdir)}`,
+    point: mountPointOf(config),
+    program: 'mount.cifs',
+    async options() {
+      const owner = findUser(guestUser) ?? { uid: 0, gid: 0 };
+      const rights = [`uid=${owner.uid}`, `gid=${owner.gid}`, 'file_mode=0600', 'dir_mode=0711'];
+      const version =
+        smbversion === undefined || smbversion === 'default' ? [] : [`vers=${versionOf(smbversion)}`];
+      const login =
+        username === undefined
+          ? ['guest']
+          : [`credentials=${await writeCredentials(host, username, domain)}`];
+      // The kernel notices a dead server after two of these intervals; its own are of a minute. QEMU locks bytes of an image that it writes
+      // itself afterwards, which such a server refuses; and no guest runs on two nodes.
+      return [...rights, 'echo_interval=10', 'nobrl', 'nosuid', 'nodev', ...version, ...wanted, ...login];
+    },
+  });
+}
+
+/** A file named here would be read as root, and what it holds sent to the server. */
+function demandNoLogin(options: readonly string[]): void {
+  const login = options.find((one) => /^(cred|pass|user|dom)/i.test(one));
+  if (login === undefined) return;
+  throw new RyokanError(
+    'parameter',
+    msg(
+      'storage.loginOption',
+    )`The mount option '${login.replace(/=.*/, '')}' is not allowed. Use the properties username, password and domain.`,
+  );
+}
+
+/** What the kernel calls it. */
+const versionOf = (version: string): string => (version === '3.11' ? '3.1.1' : version);
+
+/** In a file: options stand in the list of processes. */
+async function writeCredentials(host: DriverHost, username: string, domain?: string): Promise<string> {
+  const lines = [`username=${username}`, `password=${host.secret('password') ?? ''}`];
+  if (domain !== undefined) lines.push(`domain=${domain}`);
+  const path = join(host.runFolder, 'credentials');
+  await ensureDir(host.runFolder, { mode: 0o711 });
+  await writeFileAtomic(path, `${lines.join('\n')}\n`, { mode: 0o400 });
+  return path;
+}
+
+export class NetworkMount {
+  constructor(private readonly description: Description) {}
+
+  get point(): string {
+    return this.description.point;
+  }
+
+  /** Nothing when it is there. Rejects with 'state' when the server does not answer, or something else is mounted there. */
+  async mount(): Promise<void> {
+    const { source, point, program, storage } = this.description;
+    const present = await this.present();
+    if (present !== undefined) {
+      if (present === source) return;
+      throw new RyokanError(
+        'state',
+        msg(
+          'storage.otherMount',
+        )`storage '${storage}' is offline: '${present}' is mounted at ${point}, not '${source}'`,
+      );
+    }
+    await this.demandServer();
+    await mkdir(point, { recursive: true });
+    await protect(point, true);
+    const options = (await this.description.options()).join(',');
+    try {
+      await runTool(program, [source, point, '-o', options], { timeout: mountLimit });
+    } catch (error) {
+      // Somebody else was faster.
+      if ((await this.present()) === source) return;
+      throw error instanceof ExecError ? this.failed(error) : error;
+    }
+  }
+
+  async unmount(): Promise<void> {
+    const { point } = this.description;
+    // The path as it is written, never looked up: that would wait for a dead server.
+    if ((await this.present()) !== undefined) await run('umount', [point], { timeout: mountLimit });
+    await protect(point, false);
+    await rmdir(point).catch(() => {});
+  }
+
+  /** What is mounted there, from the kernel's table: no server is asked. */
+  private async present(): Promise<string | undefined> {
+    return (await readMounts()).findLast(({ point }) => point === this.description.point)?.source;
+  }
+
+  private async demandServer(): Promise<void> {
+    const { storage, server, port } = this.description;
+    try {
+      await canConnect(server, port);
+    } catch (cause) {
+      throw new RyokanError(
+        'state',
+        msg(
+          'storage.serverUnreachable',
+        )`storage '${storage}' is offline: no connection to ${server}, port ${port} (${textOf(cause)})`,
+        { cause },
+      );
+    }
+  }
+
+  private failed(cause: ExecError): RyokanError {
+    const { storage, source } = this.description;
+    const reason = cause.stderr.trim().split('\n').at(-1) ?? cause.message;
+    return new RyokanError(
+      'state',
+      msg('storage.mountFailed')`storage '${storage}' is offline: '${source}' cannot be mounted (${reason})`,
+      { cause },
+    );
+  }
+}
+
+/** Rejects when the server does not accept a connection in time. */
+function canConnect(host: string, port: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const socket = connect({ host, port, timeout: connectLimit }, () => {
+      socket.destroy();
+      resolve();
+    });
+    socket.on('timeout', () => socket.destroy(new Error('no answer')));
+    socket.on('error', reject);
+  });
+}
+
+/**
+ * The attribute `immutable` keeps everybody, root too, from writing into the folder while nothing is mounted there: backups
+ * would fill the node's own disk. Not every file system has it.
+ */
+async function protect(point: string, on: boolean): Promise<void> {
+  await run('chattr', [on ? '+i' : '-i', point]).catch(() => {});
+}

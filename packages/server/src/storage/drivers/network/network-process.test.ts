@@ -1,0 +1,114 @@
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { readMounts } from '../../../host/mount-table.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { UndoArgs } from '../../../tasks/undo.ts';
+import type { DriverHost } from '../../driver.ts';
+import { createCifsDriver } from './network-folder.ts';
+import { FolderProcess } from './network-process.ts';
+
+/** Something is mounted there on every Linux; it stands for the folder of a server. */
+const point = '/dev/shm';
+const isMounted = (await readMounts()).some((mount) => mount.point === point);
+const config = (path: string) => ({
+  ...{ storage: 'nas', type: 'dir' },
+  properties: { path, is_mountpoint: 'yes', 'create-subdirs': '0' },
+});
+
+let folder: string;
+let files: FolderProcess | undefined;
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-network-'));
+  const outfile = join(folder, 'network-storage.mjs');
+  const entry = fileURLToPath(new URL('../../../bin/network-storage.ts', import.meta.url));
+  await build({
+    entryPoints: [entry],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    // A native module, which listing an ordinary folder does not load.
+    external: ['koffi'],
+    logLevel: 'error',
+  });
+  vi.stubEnv('RYOKAN_NETWORK_STORAGE', outfile);
+});
+afterEach(() => files?.end());
+afterAll(() => rm(folder, { recursive: true }));
+
+/** Process ids of the children of this process that work on the storage. */
+async function workers(): Promise<number[]> {
+  const children = await readFile(`/proc/${process.pid}/task/${process.pid}/children`, 'utf8');
+  const ids = children.trim().split(' ').map(Number);
+  const lines = await Promise.all(ids.map((id) => readFile(`/proc/${id}/cmdline`, 'utf8').catch(() => '')));
+  return ids.filter((_, index) => lines[index]?.includes('network-storage.mjs'));
+}
+
+it.skipIf(!isMounted)('works on the files in a process of its own', async () => {
+  files = new FolderProcess(config(point));
+  expect(await files.call('status', [])).toMatchObject({ active: true });
+  await expect(files.call('info', ['100/vm-100-disk-7.qcow2'])).rejects.toMatchObject({ code: 'not-found' });
+  expect(await workers()).toHaveLength(1);
+});
+
+it.skipIf(!isMounted)('takes in a file of a task, which hears of it', async () => {
+  const own = `ryokan-test-${process.pid}`;
+  const host = {
+    runFolder: folder,
+    secret: () => undefined,
+    exclusive: (_: string, work: () => unknown) => work(),
+  };
+  const properties = { path: point, server: '192.0.2.1', share: 'vm', 'content-dirs': `iso=${own}` };
+  const driver = createCifsDriver({ storage: 'nas', type: 'cifs', properties }, host as DriverHost);
+  const source = join(folder, 'received');
+  await writeFile(source, 'content');
+  const [steps, undos]: [number[], string[]] = [[], []];
+  const task = {
+    signal: AbortSignal.timeout(20_000),
+    progress: (fraction: number) => steps.push(fraction),
+    undo: (_name: string, { path }: UndoArgs) => undos.push(String(path)),
+  };
+  try {
+    expect(await driver.adopt('iso', 'debian.iso', source, task as unknown as TaskContext)).toBe(
+      'iso/debian.iso',
+    );
+    expect(await readFile(join(point, own, 'debian.iso'), 'utf8')).toBe('content');
+    expect(steps).toEqual([1]);
+    expect(undos).toEqual([expect.stringContaining(`/${own}/.staging-`)]);
+  } finally {
+    for (const id of await workers()) process.kill(id, 'SIGKILL');
+    await rm(join(point, own), { recursive: true });
+  }
+});
+
+it('touches nothing while nothing is mounted', async () => {
+  files = new FolderProcess(config(folder));
+  const allocate = files.call('allocate', [{ vmid: 100, format: 'raw', size: 4096 }]);
+  await expect(allocate).rejects.toMatchObject({
+    code: 'state',
+    message: expect.stringContaining('nothing is mounted'),
+  });
+});
+
+it.skipIf(!isMounted)(
+  'does not wait for a server that is gone',
+  async () => {
+    files = new FolderProcess(config(point));
+    await files.call('status', []);
+    // As a process is that waits for the files of a dead server.
+    for (const id of await workers()) process.kill(id, 'SIGSTOP');
+    const begin = Date.now();
+    await expect(files.call('status', [])).rejects.toMatchObject({
+      message: expect.stringContaining('offline'),
+    });
+    expect(Date.now() - begin).toBeLessThan(9000);
+    const next = Date.now();
+    await expect(files.call('list', [])).rejects.toMatchObject({ code: 'state' });
+    expect(Date.now() - next).toBeLessThan(500);
+  },
+  20_000,
+);

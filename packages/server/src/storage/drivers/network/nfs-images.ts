@@ -1,0 +1,300 @@
+/**
+ * Storage type `nfs` on a node whose kernel cannot mount: disks of VMs alone, which QEMU reads and writes by its own NFS
+ * client. Names and places are those of the mounted storage, so that both kinds of nodes can share it.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { release } from 'node:os';
+import { posix } from 'node:path';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import {
+  formatImageName,
+  type ImageFormat,
+  type ImageName,
+  parseVolumeName,
+} from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { findUser, guestUser } from '../../../host/process/users.ts';
+import { patience } from '../../../util/timeout-factor.ts';
+import type {
+  AllocateRequest,
+  ContentType,
+  ImageSource,
+  QemuBlockSource,
+  RenameOptions,
+  StorageCapabilities,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+  VolumeInfo,
+} from '../../driver.ts';
+import { readImageHeaderOf } from '../../images/image-header.ts';
+import { freeDiskNumber } from '../../images/image-names.ts';
+import { diskSizeIn, volumeSizeFor } from '../../images/luks.ts';
+import { createImage, imageDetails, imageSnapshot, resizeImage } from '../../images/qemu-img.ts';
+import { NfsClient, type NfsEntry, NfsError } from '../../nfs/client.ts';
+import { stagingPrefix } from '../../uploads/staging.ts';
+import { withVolumeRules } from '../../volumes.ts';
+import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';
+
+/** Whether this node's kernel has NFS, loaded or as a module. */
+export function kernelHasNfs(): boolean {
+  if (/\tnfs4?$/m.test(readFileSync('/proc/filesystems', 'utf8'))) return true;
+  const modules = `/lib/modules/${release()}/modules.dep`;
+  return existsSync(modules) && /\/nfs\.ko/.test(readFileSync(modules, 'utf8'));
+}
+
+export const createNfsImagesDriver = (config: StorageConfig): StorageDriver =>
+  withVolumeRules(config.storage, new NfsImages(config));
+
+const answerLimit = 5000;
+
+class NfsImages implements StorageDriver {
+  readonly capabilities: StorageCapabilities = {
+    ...{ content: ['images'], imageFormats: ['qcow2', 'raw', 'luks'], flatNames: false, localPath: false },
+    ...{ shared: true, snapshot: ['qcow2'], liveSnapshot: 'qemu', rollbackToNewestOnly: false },
+    ...{ linkedClone: [], snapshotClone: [], independentClones: [], resize: true, directIo: false },
+    ...{ thin: true, incrementalSend: false, attributes: [] },
+  };
+  private readonly storage: string;
+  private readonly server: string;
+  private readonly folder: string;
+  private readonly client: NfsClient;
+
+  constructor({ storage, properties }: StorageConfig) {
+    this.storage = storage;
+    this.server = properties.server ?? '';
+    const folder = posix.resolve('/', properties.export ?? '');
+    this.folder = folder === '/' ? '' : folder;
+    this.client = new NfsClient(this.server, folder, answerLimit * patience);
+  }
+
+  async activate(): Promise<void> {
+    await this.asked(this.client.makeFolder('images', 0o711));
+  }
+
+  async deactivate(): Promise<void> {
+    await this.client.close();
+  }
+
+  async status(): Promise<StorageStatus> {
+    const { total, free, available } = await this.asked(this.client.space());
+    return { total, used: total - free, available, active: true };
+  }
+
+  async list({ content, vmid }: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
+    if (content !== undefined && content !== 'images') return [];
+    const folders =
+      vmid === undefined ? await this.entries('images') : [{ name: String(vmid), isFolder: true }];
+    const owners = folders.filter((one) => one.isFolder && /^[1-9]\d{2,8}$/.test(one.name));
+    const found: VolumeInfo[] = [];
+    for (const { name: owner } of owners) {
+      for (const entry of await this.entries(`images/${owner}`)) {
+        const info = entry.isFile ? await this.describe(`${owner}/${entry.name}`, entry) : undefined;
+        if (info) found.push(info);
+      }
+    }
+    return found;
+  }
+
+  async info(name: string): Promise<VolumeInfo> {
+    const { vmid, file } = parse(name);
+    const entry = (await this.entries(`images/${vmid}`)).find((one) => one.name === file);
+    const info = entry && (await this.describe(name, entry));
+    if (info) return info;
+    throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
+  }
+
+  async allocate({ vmid, name, size, onPlaced, ...request }: AllocateRequest): Promise<string> {
+    const format = request.format as ImageFormat;
+    const folder = `images/${vmid}`;
+    await this.asked(this.client.makeFolder(folder, 0o711));
+    // Whole before it has its name, as on a mounted storage.
+    const staged = `${folder}/${stagingPrefix}${randomBytes(8).toString('hex')}.${format}`;
+    try {
+      const plain = format === 'luks' ? 'raw' : format;
+      await createImage(this.url(staged), { format: plain, size: volumeSizeFor(format, size) });
+      const owner = findUser(guestUser) ?? { uid: 0, gid: 0 };
+      await this.asked(this.client.setOwner(staged, owner, 0o600));
+      return await this.claim(staged, vmid, format, name, onPlaced);
+    } finally {
+      await this.client.remove(staged).catch(() => {});
+      await this.client.removeFolder(folder).catch(() => {});
+    }
+  }
+
+  async remove(name: string): Promise<void> {
+    const { vmid } = parse(name);
+    await this.asked(this.client.remove(`images/${name}`));
+    await this.client.removeFolder(`images/${vmid}`).catch(() => {});
+  }
+
+  path(name: string): string {
+    parse(name);
+    throw new RyokanError(
+      'unsupported',
+      msg('storage.noLocalPath')`Volumes of a storage of type '${'nfs'}' have no path on the node.`,
+    );
+  }
+
+  blockSource(name: string): QemuBlockSource {
+    parse(name);
+    const path = `${this.folder}/images/${name}`;
+    return { driver: 'nfs', server: { type: 'inet', host: this.server }, path };
+  }
+
+  async resize(name: string, size: number, isOpen = false): Promise<void> {
+    const { format } = parse(name);
+    if (isOpen) return;
+    await resizeImage(this.urlOf(name), format === 'luks' ? 'raw' : format, volumeSizeFor(format, size));
+  }
+
+  async snapshotCreate(name: string, snapshot: string): Promise<void> {
+    if ((await this.snapshotList(name)).includes(snapshot))
+      throw snapshotExists({ name, path: '' }, snapshot);
+    await imageSnapshot('create', this.urlOf(name), snapshot);
+  }
+
+  async snapshotDelete(name: string, snapshot: string): Promise<void> {
+    await imageSnapshot('delete', await this.withSnapshot(name, snapshot), snapshot);
+  }
+
+  async snapshotRollback(name: string, snapshot: string): Promise<void> {
+    await imageSnapshot('apply', await this.withSnapshot(name, snapshot), snapshot);
+  }
+
+  async snapshotList(name: string): Promise<string[]> {
+    return [...(await imageDetails(this.urlOf(name), 'qcow2')).snapshots];
+  }
+
+  async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
+    await this.withSnapshot(name, snapshot);
+    return { source: this.blockSource(name), format: 'qcow2', snapshot };
+  }
+
+  async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
+    const { format, vmid: owner } = parse(name);
+    await this.asked(this.client.makeFolder(`images/${vmid}`, 0o711));
+    const renamed = await this.claim(`images/${name}`, vmid, format, options.name, options.onPlaced);
+    await this.asked(this.client.remove(`images/${name}`));
+    await this.client.removeFolder(`images/${owner}`).catch(() => {});
+    return renamed;
+  }
+
+  // The capabilities let nobody come to these.
+  makeBase = this.missing('clones');
+  linkedClone = this.missing('clones');
+  adopt = this.missing('files');
+  setAttributes = this.missing('notes');
+
+  async stagingFolder(): Promise<undefined> {
+    return undefined;
+  }
+
+  /** Gives a file the wanted name, or the next free one; it keeps the old one as well. */
+  private async claim(
+    path: string,
+    vmid: number,
+    format: ImageFormat,
+    wanted: string | undefined,
+    onPlaced: ((name: string) => void) | undefined,
+  ): Promise<string> {
+    for (;;) {
+      const taken = (await this.entries(`images/${vmid}`)).map((entry) => entry.name);
+      const file = wanted ?? `vm-${vmid}-disk-${freeDiskNumber(vmid, taken)}.${format}`;
+      const name = `${vmid}/${file}`;
+      try {
+        await this.asked(this.client.link(path, `images/${name}`));
+        onPlaced?.(name);
+        return name;
+      } catch (error) {
+        if (codeOf(error) !== 'EEXIST') throw error;
+        if (wanted !== undefined)
+          throw new RyokanError('exists', msg('storage.volumeExists')`volume '${name}' already exists`);
+      }
+    }
+  }
+
+  private async describe(name: string, { size, used, ctime }: NfsEntry): Promise<VolumeInfo | undefined> {
+    let image: ImageName;
+    try {
+      image = parse(name);
+    } catch {
+      return undefined;
+    }
+    const { format, vmid } = image;
+    const read = (offset: number, length: number) => this.client.read(`images/${name}`, offset, length);
+    const header =
+      format === 'qcow2' ? await readImageHeaderOf(read, format).catch(() => undefined) : undefined;
+    return {
+      ...{ name: formatImageName(image), content: 'images', format, used, vmid, ctime },
+      size: header?.virtualSize ?? diskSizeIn(format, size),
+    };
+  }
+
+  private async entries(path: string): Promise<NfsEntry[]> {
+    try {
+      return await this.asked(this.client.list(path));
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return [];
+      throw error;
+    }
+  }
+
+  private async withSnapshot(name: string, snapshot: string): Promise<string> {
+    if (!(await this.snapshotList(name)).includes(snapshot)) throw noSnapshot(snapshot);
+    return this.urlOf(name);
+  }
+
+  private urlOf(name: string): string {
+    parse(name);
+    return this.url(`images/${name}`);
+  }
+
+  private url(path: string): string {
+    return `nfs://${this.server}${this.folder}/${path}`;
+  }
+
+  private missing(what: string): (...args: unknown[]) => Promise<never> {
+    return async () => {
+      throw new RyokanError(
+        'unsupported',
+        msg(
+          'storage.nfsInUserSpace',
+        )`Storage '${this.storage}' does not support ${what}, as this node's kernel cannot mount NFS.`,
+      );
+    };
+  }
+
+  /** A server that is gone makes the storage offline; what it refuses keeps its code. */
+  private async asked<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT')
+        throw new RyokanError('no-space', msg('storage.full')`there is no space left on the storage`, {
+          cause: error,
+        });
+      if (error instanceof NfsError) throw error;
+      throw new RyokanError(
+        'state',
+        msg(
+          'storage.serverUnreachable',
+        )`storage '${this.storage}' is offline: no connection to ${this.server}, port ${111} (${textOf(error)})`,
+        { cause: error },
+      );
+    }
+  }
+}
+
+const codeOf = (error: unknown): string | undefined => (error instanceof NfsError ? error.code : undefined);
+
+/** The image of this name; linked clones are for nodes that mount. */
+function parse(name: string): ImageName {
+  const image = parseVolumeName(name);
+  if (image.kind === 'image' && image.folder && !image.base && image.format !== 'subvol') return image;
+  throw new RyokanError(
+    'parameter',
+    msg('storage.dirVolumeName')`unable to parse directory volume name '${name}'`,
+  );
+}

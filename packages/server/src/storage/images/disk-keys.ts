@@ -1,0 +1,74 @@
+/**
+ * Keys of encrypted disks, one for each guest. They stand in the configuration, sealed by a key of the cluster, so that every
+ * node can open a guest's disks. A key stays when its guest goes: disks may be left, or come back with a backup of the storage.
+ */
+import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { type ConfigStore, update } from '../../config-store/store.ts';
+import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import type { KeyFile } from '../driver.ts';
+
+const clusterKeyPath = 'priv/disk-keys/cluster.key';
+const pathOf = (vmid: number): string => `priv/disk-keys/${vmid}.key`;
+const [ivSize, tagSize] = [12, 16];
+
+export interface DiskKeyContext {
+  readonly store: ConfigStore;
+  readonly paths: { readonly root: string };
+  readonly node: string;
+}
+
+/** The key of a guest as text; made when it has none. */
+export async function diskKey(context: DiskKeyContext, vmid: number): Promise<string> {
+  const clusterKey = await stored(context, clusterKeyPath, () => randomBytes(32));
+  const sealed = await stored(context, pathOf(vmid), () => seal(clusterKey, randomBytes(32), vmid));
+  return unseal(clusterKey, sealed, vmid).toString('base64');
+}
+
+/** Id of the key in QEMU. */
+export const keyId = (vmid: number): string => `disk-key-${vmid}`;
+
+/** The key in a file that root alone can read, for programs that root starts. */
+export async function keyFile(context: DiskKeyContext, vmid: number): Promise<KeyFile> {
+  const folder = join(context.paths.root, 'run', 'disk-keys');
+  const path = join(folder, String(vmid));
+  const key = await diskKey(context, vmid);
+  if (readTextIfPresent(path) !== key) {
+    await ensureDir(folder, { mode: 0o700 });
+    await writeFileAtomic(path, key, { mode: 0o600 });
+  }
+  return { id: keyId(vmid), path };
+}
+
+async function stored({ store, node }: DiskKeyContext, path: string, make: () => Buffer): Promise<Buffer> {
+  if (!store.get(path))
+    await update(store, path, (text) => text ?? make().toString('base64'), { author: node });
+  return Buffer.from(store.get(path)?.text ?? '', 'base64');
+}
+
+/** AES-256-GCM: initialization vector, tag, encrypted key. The owner is part of what is checked. */
+function seal(clusterKey: Buffer, key: Buffer, vmid: number): Buffer {
+  const iv = randomBytes(ivSize);
+  const cipher = createCipheriv('aes-256-gcm', clusterKey, iv).setAAD(Buffer.from(String(vmid)));
+  const sealed = Buffer.concat([cipher.update(key), cipher.final()]);
+  return Buffer.concat([iv, cipher.getAuthTag(), sealed]);
+}
+
+function unseal(clusterKey: Buffer, sealed: Buffer, vmid: number): Buffer {
+  try {
+    const decipher = createDecipheriv('aes-256-gcm', clusterKey, sealed.subarray(0, ivSize))
+      .setAAD(Buffer.from(String(vmid)))
+      .setAuthTag(sealed.subarray(ivSize, ivSize + tagSize));
+    return Buffer.concat([decipher.update(sealed.subarray(ivSize + tagSize)), decipher.final()]);
+  } catch (cause) {
+    throw new RyokanError(
+      'failed',
+      msg(
+        'storage.diskKeyDamaged',
+      )`The key of the encrypted disks of guest ${vmid} is damaged. Restore the configuration from a copy.`,
+      { cause },
+    );
+  }
+}

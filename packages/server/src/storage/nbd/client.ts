@@ -1,0 +1,305 @@
+/**
+ * Client of the NBD protocol over a Unix socket: what QEMU's programs hand out of an image, whatever its format and place.
+ * Requests may be under way at the same time. https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md
+ */
+import type { Socket } from 'node:net';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { connectInChunks } from '../../util/socket-chunks.ts';
+
+const magics = { server: 'NBDMAGIC', option: 'IHAVEOPT' };
+const optionReply = 0x3e889045565a9n;
+const options = { go: 7, structuredReply: 8, setMetaContext: 10 } as const;
+const optionReplies = { ack: 1, info: 3, metaContext: 4 } as const;
+const commands = {
+  read: 0,
+  write: 1,
+  disconnect: 2,
+  flush: 3,
+  trim: 4,
+  writeZeroes: 6,
+  blockStatus: 7,
+} as const;
+const requestMagic = 0x25609513;
+const simpleReply = 0x67446698;
+const structuredReply = 0x668e33ef;
+const chunkTypes = { data: 1, hole: 2, blockStatus: 5, error: 0x8001 } as const;
+const lastChunk = 1;
+const isZero = 2;
+const isDirty = 1;
+const allocationContext = 'base:allocation';
+
+/** Larger reads are divided: for those, QEMU gets new memory from the kernel each time. */
+const readSize = 256 * 1024;
+/** More than any server sends beside data. */
+const longestMessage = 1024 ** 2;
+/** Longest range that one request can name, in whole clusters of any format. */
+export const longestRange = 1024 ** 3;
+
+/** A part of an image that reads as zeros, or that may hold data. */
+export interface Extent {
+  readonly length: number;
+  readonly zero: boolean;
+}
+
+export interface NbdOptions {
+  /** A dirty bitmap that QEMU hands out along: `zero` of an extent then says that nothing has changed there. */
+  readonly bitmap?: string;
+}
+
+interface Pending {
+  /** Where data goes that is read. */
+  readonly target?: Buffer;
+  readonly offset: number;
+  readonly extents: Extent[];
+  problem?: string;
+  resolve(): void;
+  reject(error: Error): void;
+}
+
+export class NbdClient {
+  /** Bytes. */
+  size = 0;
+  private readonly pending = new Map<bigint, Pending>();
+  private lastCookie = 0n;
+  private ended: Error | undefined;
+  private tellsZeros = false;
+
+  private constructor(
+    private readonly socket: Socket,
+    private readonly bytes: ByteReader,
+    private readonly bitmap: string | undefined,
+  ) {}
+
+  /** Rejects when nobody listens, or the server has no such export. */
+  static async connect(path: string, name = '', { bitmap }: NbdOptions = {}): Promise<NbdClient> {
+    const { socket, chunks } = await connectInChunks(path);
+    const client = new NbdClient(socket, new ByteReader(chunks), bitmap);
+    try {
+      await client.negotiate(name);
+    } catch (error) {
+      socket.destroy();
+      throw error;
+    }
+    void client.receive();
+    return client;
+  }
+
+  async read(offset: number, target: Buffer): Promise<void> {
+    const parts: Promise<Pending>[] = [];
+    for (let done = 0; done < target.length; done += readSize) {
+      const part = target.subarray(done, done + readSize);
+      parts.push(this.request(commands.read, offset + done, part.length, { target: part }));
+    }
+    await Promise.all(parts);
+  }
+
+  async write(offset: number, data: Buffer): Promise<void> {
+    await this.request(commands.write, offset, data.length, { data });
+  }
+
+  async writeZeroes(offset: number, length: number): Promise<void> {
+    await this.request(commands.writeZeroes, offset, length, {});
+  }
+
+  async flush(): Promise<void> {
+    await this.request(commands.flush, 0, 0, {});
+  }
+
+  /** What is in a range, as far as the server knows: the extents cover its beginning, and at least one byte. */
+  async extents(offset: number, length: number): Promise<readonly Extent[]> {
+    if (!this.tellsZeros) return [{ length, zero: false }];
+    const { extents } = await this.request(commands.blockStatus, offset, length, {});
+    if (extents.length === 0) throw new Error('the NBD server said nothing about a part of the image');
+    return extents;
+  }
+
+  close(): void {
+    if (!this.ended) this.socket.end(requestOf(commands.disconnect, 0n, 0, 0));
+    this.socket.destroySoon();
+  }
+
+  private async negotiate(name: string): Promise<void> {
+    const greeting = await this.exactly(18);
+    if (greeting.toString('latin1', 0, 16) !== magics.server + magics.option)
+      throw new Error('this is no NBD server that knows options');
+    const noZeroes = greeting.readUInt16BE(16) & 2;
+    // Fixed newstyle, and no padding behind the options.
+    this.socket.write(numbers(1 | noZeroes));
+    const structured = await this.option(options.structuredReply, Buffer.alloc(0));
+    if (structured) {
+      const context = text(
+        this.bitmap === undefined ? allocationContext : `qemu:dirty-bitmap:${this.bitmap}`,
+      );
+      this.tellsZeros = await this.option(
+        options.setMetaContext,
+        Buffer.concat([text(name), numbers(1), context]),
+      );
+    }
+    if (!(await this.option(options.go, Buffer.concat([text(name), Buffer.alloc(2)]))))
+      throw new Error(`the NBD server has no export '${name}'`);
+  }
+
+  /** True when the server has accepted it. */
+  private async option(option: number, data: Buffer): Promise<boolean> {
+    this.socket.write(Buffer.concat([Buffer.from(magics.option), numbers(option, data.length), data]));
+    for (let contexts = 0; ; ) {
+      const head = await this.exactly(20);
+      if (head.readBigUInt64BE(0) !== optionReply)
+        throw new Error('the NBD server does not keep to the protocol');
+      const [type, length] = [head.readUInt32BE(12), head.readUInt32BE(16)];
+      if (length > longestMessage) throw new Error('the NBD server does not keep to the protocol');
+      const answer = await this.exactly(length);
+      if (type === optionReplies.metaContext) contexts++;
+      else if (type === optionReplies.info && answer.readUInt16BE(0) === 0)
+        this.size = Number(answer.readBigUInt64BE(2));
+      else if (type === optionReplies.ack) return option !== options.setMetaContext || contexts > 0;
+      else if (type !== optionReplies.info) return false;
+    }
+  }
+
+  private request(
+    command: number,
+    offset: number,
+    length: number,
+    { target, data }: { readonly target?: Buffer; readonly data?: Buffer },
+  ): Promise<Pending> {
+    return new Promise((resolve, reject) => {
+      if (this.ended) return reject(this.ended);
+      const cookie = ++this.lastCookie;
+      const pending: Pending = {
+        ...(target ? { target } : {}),
+        offset,
+        extents: [],
+        resolve: () => resolve(pending),
+        reject,
+      };
+      this.pending.set(cookie, pending);
+      this.socket.cork();
+      this.socket.write(requestOf(command, cookie, offset, length));
+      if (data) this.socket.write(data);
+      this.socket.uncork();
+    });
+  }
+
+  /** Hands out answers until the connection ends. */
+  private async receive(): Promise<void> {
+    let end = new Error('the NBD server has closed the connection');
+    try {
+      for (;;) {
+        const magic = await this.bytes.read(4);
+        if (magic.length === 0) break;
+        if (magic.readUInt32BE(0) === simpleReply) await this.simple();
+        else if (magic.readUInt32BE(0) === structuredReply) await this.chunk();
+        else throw new Error('the NBD server does not keep to the protocol');
+      }
+    } catch (error) {
+      end = new Error(`the connection to the NBD server broke: ${messageOf(error)}`, { cause: error });
+    }
+    this.ended = end;
+    this.socket.destroy();
+    for (const pending of this.pending.values()) pending.reject(end);
+    this.pending.clear();
+  }
+
+  private async simple(): Promise<void> {
+    const head = await this.exactly(12);
+    const [error, cookie] = [head.readUInt32BE(0), head.readBigUInt64BE(4)];
+    const pending = this.of(cookie);
+    if (error !== 0) pending.problem = problemOf(error);
+    else if (pending.target) await this.into(pending.target);
+    this.settle(cookie);
+  }
+
+  private async chunk(): Promise<void> {
+    const head = await this.exactly(16);
+    const [flags, type, cookie] = [head.readUInt16BE(0), head.readUInt16BE(2), head.readBigUInt64BE(4)];
+    const length = head.readUInt32BE(12);
+    const pending = this.of(cookie);
+    if (type === chunkTypes.data) {
+      const begin = Number((await this.exactly(8)).readBigUInt64BE(0)) - pending.offset;
+      await this.into(this.partOf(pending, begin, length - 8));
+    } else {
+      if (length > longestMessage) throw new Error('an answer is too long');
+      const data = await this.exactly(length);
+      if (type === chunkTypes.hole) {
+        const begin = Number(data.readBigUInt64BE(0)) - pending.offset;
+        this.partOf(pending, begin, data.readUInt32BE(8)).fill(0);
+      } else if (type === chunkTypes.blockStatus) {
+        for (let place = 4; place + 8 <= length; place += 8)
+          pending.extents.push({
+            length: data.readUInt32BE(place),
+            zero: this.isUnset(data.readUInt32BE(place + 4)),
+          });
+      } else if (type >= chunkTypes.error) {
+        pending.problem =
+          data.toString('utf8', 6, 6 + data.readUInt16BE(4)) || problemOf(data.readUInt32BE(0));
+      }
+    }
+    if (flags & lastChunk) this.settle(cookie);
+  }
+
+  private isUnset(flags: number): boolean {
+    return this.bitmap === undefined ? (flags & isZero) !== 0 : (flags & isDirty) === 0;
+  }
+
+  private partOf({ target }: Pending, begin: number, length: number): Buffer {
+    if (!target || begin < 0 || length < 0 || begin + length > target.length)
+      throw new Error('an answer does not fit its question');
+    return target.subarray(begin, begin + length);
+  }
+
+  private of(cookie: bigint): Pending {
+    const pending = this.pending.get(cookie);
+    if (!pending) throw new Error('an answer has no question');
+    return pending;
+  }
+
+  private settle(cookie: bigint): void {
+    const pending = this.of(cookie);
+    this.pending.delete(cookie);
+    if (pending.problem === undefined) pending.resolve();
+    else pending.reject(new Error(pending.problem));
+  }
+
+  private async into(target: Buffer): Promise<void> {
+    if ((await this.bytes.fill(target)) < target.length)
+      throw new Error('it ended in the middle of an answer');
+  }
+
+  private async exactly(length: number): Promise<Buffer> {
+    const data = Buffer.alloc(length);
+    await this.into(data);
+    return data;
+  }
+}
+
+function requestOf(command: number, cookie: bigint, offset: number, length: number): Buffer {
+  const head = Buffer.alloc(28);
+  head.writeUInt32BE(requestMagic, 0);
+  head.writeUInt16BE(command, 6);
+  head.writeBigUInt64BE(cookie, 8);
+  head.writeBigUInt64BE(BigInt(offset), 16);
+  head.writeUInt32BE(length, 24);
+  return head;
+}
+
+const problems: Readonly<Record<number, string>> = {
+  1: 'Operation not permitted',
+  5: 'Input/output error',
+  22: 'Invalid argument',
+  28: 'No space left on device',
+  95: 'Operation not supported',
+  108: 'the server is shutting down',
+};
+
+const problemOf = (error: number): string => problems[error] ?? `error ${error}`;
+
+function numbers(...values: readonly number[]): Buffer {
+  const data = Buffer.alloc(values.length * 4);
+  for (const [index, value] of values.entries()) data.writeUInt32BE(value, index * 4);
+  return data;
+}
+
+const text = (value: string): Buffer =>
+  Buffer.concat([numbers(Buffer.byteLength(value)), Buffer.from(value)]);

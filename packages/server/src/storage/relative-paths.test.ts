@@ -1,0 +1,73 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { dataPaths } from '../host/paths.ts';
+import { createDefinition, listDefinitions } from './definitions.ts';
+import { readStorageConfig, takeOverPaths } from './relative-paths.ts';
+
+let root: string;
+let store: MemoryStore;
+const paths = () => dataPaths(join(root, 'copy'));
+const shown = () =>
+  readStorageConfig(store, paths()).storages.map(({ storage, properties }) => [storage, properties.path]);
+
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), 'ryokan-own-folder-'));
+  store = new MemoryStore();
+});
+afterEach(() => rm(root, { recursive: true }));
+
+/** A document as the release 01b17fb wrote it, with the folder of `local` and of a storage within it. */
+async function write(local: string): Promise<void> {
+  const text = `# mine\ndir: local\n\tpath ${local}\n\tcontent images\n\ndir: fast\n\tpath ${local}/fast\n\ndir: pool\n\tpath /mnt/pool\n`;
+  await store.commit([], [{ path: 'storage.cfg', text }]);
+}
+
+const ownPaths = () => [
+  ['local', join(root, 'copy/storage')],
+  ['fast', join(root, 'copy/storage/fast')],
+  ['pool', '/mnt/pool'],
+];
+
+describe('a document with absolute paths', () => {
+  it('of a data folder that was copied leads to the copy', async () => {
+    await mkdir(join(root, 'original/storage'), { recursive: true });
+    await writeFile(join(root, 'original/config.db'), '');
+    await write(join(root, 'original/storage'));
+    await takeOverPaths(store, paths());
+    expect(shown()).toEqual(ownPaths());
+    expect(store.get('storage.cfg')?.text).toMatch(/^# mine\ndir: local\n\tpath storage\n\tcontent images\n/);
+  });
+
+  it('of a data folder that was moved does so too, and its own becomes movable', async () => {
+    await write(join(root, 'gone/storage'));
+    await takeOverPaths(store, paths());
+    expect(shown()).toEqual(ownPaths());
+    await write(paths().storage);
+    await takeOverPaths(store, paths());
+    expect(shown()).toEqual(ownPaths());
+    expect(store.get('storage.cfg')?.text).not.toContain(root);
+  });
+
+  it('that somebody has chosen stays', async () => {
+    await mkdir(join(root, 'disks/storage'), { recursive: true });
+    await write(join(root, 'disks/storage'));
+    const before = store.get('storage.cfg');
+    await takeOverPaths(store, paths());
+    expect(store.get('storage.cfg')).toEqual(before);
+  });
+});
+
+it('definitions are shown with absolute paths, and stored so that they can move', async () => {
+  const context = { store, paths: paths(), node: 'test1', author: 'root@pam' };
+  await mkdir(paths().root, { recursive: true });
+  await createDefinition(context, 'dir', 'fast', { path: join(paths().storage, 'fast') });
+  const { definitions } = listDefinitions(context);
+  expect(definitions.map(({ properties }) => properties.path)).toEqual([
+    paths().storage,
+    join(paths().storage, 'fast'),
+  ]);
+  expect(store.get('storage.cfg')?.text).toMatch(/\tpath storage\n.*\tpath storage\/fast\n/s);
+});

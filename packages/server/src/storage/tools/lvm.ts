@@ -1,0 +1,72 @@
+/** LVM's commands: reports as rows, errors in words. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { runTool, type Tool } from '../../host/process/tools.ts';
+import { forgetLooks, lookUp } from '../../util/operation-cache.ts';
+
+/**
+ * Volume groups inside guests' disks are none of the node's: such devices are not even looked at. Times are reported as
+ * seconds since the epoch.
+ */
+const configuration =
+  'devices { filter=["r|^/dev/zd|","r|^/dev/rbd|","r|^/dev/nbd|"] } report { time_format="%s" }';
+
+/** Runs `lvcreate`, `vgs` and so on. Rejects with RyokanError for what people can do something about. */
+export async function lvm(command: Tool, args: readonly string[], timeout = 120_000): Promise<string> {
+  const isReport = /^(?:lv|vg|pv)s$/.test(command);
+  // Killed between two steps, a change would leave devices that are suspended: whoever touches them waits for ever.
+  const options = { timeout, ownGroup: !isReport };
+  const work = async () => (await runTool(command, ['--config', configuration, ...args], options)).stdout;
+  try {
+    if (isReport) return await lookUp([command, ...args].join(' '), work);
+    return await work().finally(forgetLooks);
+  } catch (error) {
+    throw error instanceof ExecError ? explained(error) : error;
+  }
+}
+
+function explained(error: ExecError): unknown {
+  const { stderr } = error;
+  const group = /Volume group "([^"]+)" not found/.exec(stderr)?.[1];
+  if (group !== undefined) {
+    return new RyokanError(
+      'state',
+      msg('storage.noVolumeGroup')`The volume group '${group}' does not exist on this node.`,
+      { cause: error },
+    );
+  }
+  if (/in use|is used by another device/i.test(stderr)) {
+    return new RyokanError(
+      'state',
+      msg('storage.imageInUse')`the image is in use by a running guest or another program`,
+      { cause: error },
+    );
+  }
+  if (/insufficient free space|insufficient suitable/i.test(stderr)) {
+    return new RyokanError(
+      'no-space',
+      msg('storage.fullWith')`the storage is full: ${stderr.trim().split('\n').at(-1) ?? ''}`,
+      { cause: error },
+    );
+  }
+  return error;
+}
+
+type Row<Field extends string> = Readonly<Record<Field, string>>;
+
+/** Rows of `lvs`, `vgs` or `pvs` with these fields as text; sizes in bytes. */
+export async function lvmReport<Field extends string>(
+  command: 'lvs' | 'vgs' | 'pvs',
+  fields: readonly Field[],
+  ...what: readonly string[]
+): Promise<Row<Field>[]> {
+  const format = ['--reportformat', 'json', '--units', 'b', '--nosuffix', '--options', fields.join(',')];
+  // A report waits for a change of the group that is under way.
+  return readReport<Field>(await lvm(command, [...format, ...what]));
+}
+
+export function readReport<Field extends string>(json: string): Row<Field>[] {
+  const { report } = JSON.parse(json) as { report: readonly Readonly<Record<string, Row<Field>[]>>[] };
+  return report.flatMap((part) => Object.values(part).flat());
+}

@@ -1,0 +1,66 @@
+/** ZFS's commands: tables as rows, errors in words. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { runTool } from '../../host/process/tools.ts';
+import { forgetLooks, lookUp } from '../../util/operation-cache.ts';
+import { patience } from '../../util/timeout-factor.ts';
+
+/** Runs `zfs` or `zpool`. Rejects with RyokanError for what people can do something about. */
+export async function zfs(
+  program: 'zfs' | 'zpool',
+  args: readonly string[],
+  timeout = 120_000,
+): Promise<string> {
+  const work = async () => (await runTool(program, args, { timeout })).stdout;
+  try {
+    if (args[0] === 'list') return await lookUp([program, ...args].join(' '), work);
+    return await work().finally(forgetLooks);
+  } catch (error) {
+    throw error instanceof ExecError ? explained(error) : error;
+  }
+}
+
+function explained(error: ExecError): unknown {
+  const { stderr } = error;
+  const missing = /cannot open '([^']+)': (?:dataset does not exist|no such pool)/.exec(stderr)?.[1];
+  if (missing !== undefined) {
+    return new RyokanError(
+      'state',
+      msg(
+        'storage.noDataset',
+      )`The ZFS dataset '${missing}' does not exist on this node. Import its pool first.`,
+      { cause: error },
+    );
+  }
+  if (/is busy/i.test(stderr)) {
+    return new RyokanError(
+      'state',
+      msg('storage.imageInUse')`the image is in use by a running guest or another program`,
+      { cause: error },
+    );
+  }
+  if (/out of space|no space left/i.test(stderr)) {
+    return new RyokanError('no-space', msg('storage.fullWith')`the storage is full: ${stderr.trim()}`, {
+      cause: error,
+    });
+  }
+  return error;
+}
+
+/** Rows of `zfs list` or `zpool list` with these properties as text; sizes in bytes, `-` for what does not apply. */
+export async function zfsRows<Field extends string>(
+  program: 'zfs' | 'zpool',
+  fields: readonly Field[],
+  args: readonly string[] = [],
+): Promise<Readonly<Record<Field, string>>[]> {
+  const text = await zfs(program, ['list', '-H', '-p', '-o', fields.join(','), ...args], 20_000 * patience);
+  return text
+    .split('\n')
+    .filter((line) => line !== '')
+    .map((line) => {
+      const values = line.split('\t');
+      const entries = fields.map((field, index) => [field, values[index] ?? '']);
+      return Object.fromEntries(entries) as Record<Field, string>;
+    });
+}

@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { parseConfigFile } from '../guests/core/config/config-file.ts';
+import { localVolumes } from './local-volumes.ts';
+
+const text = `ide2: local:iso/tool.iso,media=cdrom
+scsi0: shared:100/vm-100-disk-0.qcow2,size=1G
+scsi1: local:100/vm-100-disk-1.qcow2,size=1G
+unused0: local:100/vm-100-disk-2.raw
+
+[before]
+scsi1: local:100/vm-100-disk-1.qcow2,size=1G
+scsi2: local:100/vm-100-disk-3.qcow2,size=1G
+vmstate: local:100/vm-100-state-before.raw
+`;
+const storage = {
+  config: (name: string) => ({
+    storage: name,
+    type: 'dir',
+    properties: name === 'shared' ? { shared: '1' } : {},
+  }),
+};
+
+it('finds what only this node has, the memory of snapshots included', () => {
+  const found = localVolumes({ storage } as never, parseConfigFile(text, '100.conf'));
+  expect(found.map(({ key, kind, inSnapshot }) => `${key} ${kind} ${inSnapshot}`)).toEqual([
+    'ide2 cdrom false',
+    'scsi1 disk true',
+    'unused0 unused false',
+    'before.scsi2 unused true',
+    'before memory true',
+  ]);
+});

@@ -1,0 +1,40 @@
+/** File trees that another node sends, mounted where nothing but rsync sees them. */
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { mountOf } from '../guests/lxc/copy/fill-volume.ts';
+import { MountNamespace } from '../guests/lxc/volumes/mount-namespace.ts';
+import { flushTree, type TreePlace } from './rsync.ts';
+
+export interface ArrivingTree {
+  readonly key: string;
+  readonly volid: string;
+  readonly format: string;
+}
+
+/** Resolves when all that `work` has written is on disk. It gets the place of each tree by its key. */
+export async function withMountedTrees<T>(
+  services: GuestServices,
+  trees: readonly ArrivingTree[],
+  work: (placeOf: (key: string) => TreePlace) => Promise<T>,
+): Promise<T> {
+  const namespace = await MountNamespace.open([], services.paths.lxcRun);
+  const places = new Map<string, TreePlace>();
+  try {
+    for (const { key, volid, format } of trees) {
+      const folder = namespace.folder(key);
+      await namespace.mount([...(await mountOf(format, await services.storage.path(volid), 'rw')), folder]);
+      places.set(key, { namespace: namespace.pid, folder });
+    }
+    const result = await work((key) => {
+      const place = places.get(key);
+      if (!place) throw new Error(`the other node has offered no volume '${key}'`);
+      return place;
+    });
+    for (const place of places.values()) {
+      await flushTree(place);
+      await namespace.unmount(place.folder);
+    }
+    return result;
+  } finally {
+    namespace.close();
+  }
+}

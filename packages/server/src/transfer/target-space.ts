@@ -1,0 +1,27 @@
+/** Copies that would fill a storage of the new node wait for it, as those on that node itself do. */
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';
+import { callNode } from '../cluster/rpc/node-calls.ts';
+import type { MustWait } from '../host/process/pause-when-full.ts';
+import { mustWaitFor, WaitingForSpace } from '../storage/waiting-for-space.ts';
+import type { Arrival } from './target-task.ts';
+
+type Status = Pick<ResultOf<typeof nodeStorageStatus>, 'nearly-full'>;
+
+/** `statusOf`: what the new node says of one of its storages. */
+export function targetMustWait(
+  { services, target, task }: Pick<Arrival, 'services' | 'target' | 'task'>,
+  storages: Iterable<string>,
+  statusOf = (storage: string): Promise<Status> =>
+    callNode(
+      services,
+      target,
+      { method: 'GET', path: `/nodes/${target}/storage/${storage}/status` },
+      task.signal,
+    ),
+): MustWait {
+  const waiting = new WaitingForSpace((line) => task.log(line));
+  const mustWait = async (storage: string) =>
+    waiting.see(storage, (await statusOf(storage))['nearly-full'] === 1);
+  return mustWaitFor({ mustWait }, storages);
+}

@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest';
+import { SharedRuns } from './coalesce.ts';
+
+test('whoever comes while a run is under way shares the next one', async () => {
+  const runs = new SharedRuns<number>();
+  let begun = 0;
+  const ends: (() => void)[] = [];
+  const work = async () => {
+    const number = ++begun;
+    await new Promise<void>((end) => ends.push(end));
+    return number;
+  };
+  const first = runs.run('a', work);
+  const shared = [runs.run('a', work), runs.run('a', work)];
+  const other = runs.run('b', work);
+  expect(begun).toBe(2);
+  for (const end of ends.splice(0)) end();
+  expect([await first, await other]).toEqual([1, 2]);
+  await expect.poll(() => ends.length).toBe(1);
+  const late = runs.run('a', work);
+  ends.splice(0)[0]?.();
+  expect(await Promise.all(shared)).toEqual([3, 3]);
+  await expect.poll(() => ends.length).toBe(1);
+  ends.splice(0)[0]?.();
+  expect(await late).toBe(4);
+});
+
+test('a run that fails keeps nobody from the next one', async () => {
+  const runs = new SharedRuns<number>();
+  const first = runs.run('a', () => Promise.reject(new Error('offline')));
+  const second = runs.run('a', async () => 2);
+  await expect(first).rejects.toThrow('offline');
+  expect(await second).toBe(2);
+  expect(await runs.run('a', async () => 3)).toBe(3);
+});

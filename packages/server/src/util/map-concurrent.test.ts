@@ -1,0 +1,27 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { inLanes } from './map-concurrent.ts';
+
+test('does all of the work, no more at a time than allowed', async () => {
+  const done: number[] = [];
+  let [running, most] = [0, 0];
+  await inLanes(10, 3, async (index) => {
+    most = Math.max(most, ++running);
+    await sleep(1);
+    running--;
+    done.push(index);
+  });
+  expect(done.sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+  expect(most).toBe(3);
+});
+
+test('begins nothing new after a failure, and waits for what is under way', async () => {
+  const ended: number[] = [];
+  const work = async (index: number) => {
+    if (index === 1) throw new Error('the second one');
+    await sleep(5);
+    ended.push(index);
+  };
+  await expect(inLanes(100, 3, work)).rejects.toThrow('the second one');
+  expect(ended.sort()).toEqual([0, 2]);
+});

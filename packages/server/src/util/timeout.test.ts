@@ -1,0 +1,18 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { withTimeLimit } from './timeout.ts';
+
+test('the time runs out, also when memory was cleaned up meanwhile', async () => {
+  const limit = withTimeLimit(new AbortController().signal, 50);
+  expect(limit.aborted).toBe(false);
+  await sleep(100);
+  expect(limit.reason).toMatchObject({ name: 'TimeoutError' });
+});
+
+test('the other signal comes first, or came before', () => {
+  const source = new AbortController();
+  const limit = withTimeLimit(source.signal, 60_000);
+  source.abort('cancelled');
+  expect(limit.reason).toBe('cancelled');
+  expect(withTimeLimit(source.signal, 60_000).reason).toBe('cancelled');
+});

@@ -1,0 +1,96 @@
+import type { ReactNode } from 'react';
+import { useFormat } from '../../util/use-format.ts';
+import { Measure } from './measure.tsx';
+
+export interface MeterProps {
+  readonly label: string;
+  /** Share in use, 0..1; more counts as all. Undefined when not known. */
+  readonly share: number | undefined;
+  /** What stands below the bar, such as `1.2 GiB of 4 GiB`. */
+  readonly detail?: string;
+  /** From which share on it is a matter of concern; undefined: never (a busy CPU is no fault). */
+  readonly warnAt?: number;
+}
+
+const percentOf = (share: number | undefined) => Math.round(Math.min(1, Math.max(0, share ?? 0)) * 100);
+
+/** The bar alone; it never carries the information by itself. */
+export function Bar({ label, share, warnAt }: Omit<MeterProps, 'detail'>) {
+  const high = share !== undefined && warnAt !== undefined && share >= warnAt;
+  return (
+    <span
+      className={high ? 'ry-meter-bar ry-meter-high' : 'ry-meter-bar'}
+      role="meter"
+      aria-label={label}
+      aria-valuemin={0}
+      aria-valuemax={100}
+      aria-valuenow={percentOf(share)}
+    >
+      <span style={{ inlineSize: `${percentOf(share)}%` }} />
+    </span>
+  );
+}
+
+/** Usage with its figures in text. */
+export function Meter({ label, share, detail, warnAt }: MeterProps) {
+  const format = useFormat();
+  return (
+    <div className="ry-meter">
+      <div className="ry-meter-line">
+        <span className="ry-meter-label">{label}</span>
+        <span className="ry-meter-value">
+          {share === undefined ? '–' : <Measure text={format.percent(Math.min(1, share))} />}
+        </span>
+      </div>
+      <Bar label={label} share={share} {...(warnAt === undefined ? {} : { warnAt })} />
+      {detail === undefined ? null : <div className="ry-meter-detail">{detail}</div>}
+    </div>
+  );
+}
+
+/** The small form for table cells: number and bar on one line. */
+export function UseCell({ share, label, warnAt }: Omit<MeterProps, 'detail'>) {
+  const format = useFormat();
+  if (share === undefined) return <span className="ry-subtle">–</span>;
+  return (
+    <span className="ry-use-cell">
+      <span className="ry-number">
+        <Measure text={format.percent(Math.min(1, share))} />
+      </span>
+      <Bar label={label} share={share} {...(warnAt === undefined ? {} : { warnAt })} />
+    </span>
+  );
+}
+
+/** A row of figures across the page; its cells are `Figure`. */
+export function Strip({ children }: { children: ReactNode }) {
+  return <div className="ry-strip">{children}</div>;
+}
+
+/** One large figure with its name, what it is part of, and a bar or chart at its foot. */
+export function Figure(props: { name: string; value: ReactNode; detail?: ReactNode; children?: ReactNode }) {
+  return (
+    <div className="ry-strip-cell">
+      <span className="ry-strip-name">{props.name}</span>
+      <span className="ry-strip-figure">
+        {props.value}
+        {props.detail === undefined ? null : <span className="ry-strip-detail">{props.detail}</span>}
+      </span>
+      <span className="ry-strip-foot">{props.children}</span>
+    </div>
+  );
+}
+
+/** Usage of something as a figure of the strip. */
+export function UsageFigure({ label, share, detail, warnAt }: MeterProps) {
+  const format = useFormat();
+  return (
+    <Figure
+      name={label}
+      value={share === undefined ? '–' : <Measure text={format.percent(Math.min(1, share))} />}
+      detail={detail}
+    >
+      <Bar label={label} share={share} {...(warnAt === undefined ? {} : { warnAt })} />
+    </Figure>
+  );
+}

@@ -1,0 +1,22 @@
+/** PatternFly's alert, which announces its kind to screen readers in the language of the page. */
+import { type AlertProps, Alert as PatternFlyAlert } from '@patternfly/react-core';
+import { type PlainKey, useT } from '../../i18n/index.ts';
+
+const kinds: Readonly<Record<NonNullable<AlertProps['variant']>, PlainKey>> = {
+  custom: 'alert.info',
+  info: 'alert.info',
+  success: 'alert.success',
+  warning: 'alert.warning',
+  danger: 'alert.danger',
+};
+
+export function Alert(props: AlertProps) {
+  const t = useT();
+  return (
+    <PatternFlyAlert
+      variantLabel={t(kinds[props.variant ?? 'custom'])}
+      toggleAriaLabel={t('alert.details')}
+      {...props}
+    />
+  );
+}

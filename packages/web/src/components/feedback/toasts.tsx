@@ -1,0 +1,116 @@
+/**
+ * Notifications. Each goes by itself: successes soon, failures after 15 seconds. Failures stay listed in the task bar,
+ * those of tasks with the tasks and the others as notices.
+ */
+import { useSyncExternalStore } from 'react';
+import { translate, useT } from '../../i18n/index.ts';
+import { Dot, type Tone } from '../badge.tsx';
+import { describeError } from './error-notice.tsx';
+
+export interface Toast {
+  readonly id: number;
+  readonly variant: 'success' | 'danger' | 'warning' | 'info';
+  readonly title: string;
+  readonly body?: string | undefined;
+  readonly link?: { readonly text: string; readonly onClick: () => void };
+}
+
+/** A failure that no task has in its list. */
+export interface Notice {
+  readonly id: number;
+  /** Seconds since the epoch. */
+  readonly at: number;
+  readonly title: string;
+  readonly body: string;
+}
+
+const mostShown = 4;
+const mostKept = 50;
+const lastingMs: Readonly<Record<Toast['variant'], number>> = {
+  success: 5_000,
+  info: 8_000,
+  warning: 15_000,
+  danger: 15_000,
+};
+const tones: Readonly<Record<Toast['variant'], Tone>> = {
+  success: 'good',
+  info: 'info',
+  warning: 'warn',
+  danger: 'bad',
+};
+
+let toasts: readonly Toast[] = [];
+let notices: readonly Notice[] = [];
+let nextId = 1;
+const listeners = new Set<() => void>();
+const subscribe = (listener: () => void) => {
+  listeners.add(listener);
+  return () => listeners.delete(listener);
+};
+
+function set(next: readonly Toast[]): void {
+  toasts = next;
+  for (const listener of listeners) listener();
+}
+
+export function dismissToast(id: number): void {
+  set(toasts.filter((toast) => toast.id !== id));
+}
+
+export function toast(message: Omit<Toast, 'id'>): void {
+  const id = nextId++;
+  set([{ ...message, id }, ...toasts].slice(0, mostShown));
+  setTimeout(() => dismissToast(id), lastingMs[message.variant]);
+}
+
+/** A failure of what the user just asked for: what failed, why, and what to do. */
+export function toastError(title: string, error: unknown): void {
+  const { text, advice } = describeError(error, translate);
+  const body = [text, advice].filter(Boolean).join('\n');
+  notices = [{ id: nextId++, at: Math.floor(Date.now() / 1000), title, body }, ...notices].slice(0, mostKept);
+  toast({ variant: 'danger', title, body });
+}
+
+export function useNotices(): readonly Notice[] {
+  return useSyncExternalStore(subscribe, () => notices);
+}
+
+export function Toasts() {
+  const t = useT();
+  const list = useSyncExternalStore(subscribe, () => toasts);
+  return (
+    <section aria-label={t('toast.region')} aria-live="polite">
+      <ul className="ry-toasts">
+        {list.map((one) => (
+          <li key={one.id} className="ry-toast">
+            <Dot tone={tones[one.variant]} />
+            <div>
+              <p className="ry-toast-title">{one.title}</p>
+              {one.body ? <p className="ry-toast-body">{one.body}</p> : null}
+              {one.link ? (
+                <button
+                  type="button"
+                  className="ry-link"
+                  onClick={() => {
+                    dismissToast(one.id);
+                    one.link?.onClick();
+                  }}
+                >
+                  {one.link.text}
+                </button>
+              ) : null}
+            </div>
+            <button
+              type="button"
+              className="ry-toast-close"
+              aria-label={t('action.close')}
+              onClick={() => dismissToast(one.id)}
+            >
+              ×
+            </button>
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}

@@ -1,0 +1,361 @@
+/**
+ * A table that filters, sorts and stays fast with 10,000 rows: only the rows in view are in the page. Plain table markup,
+ * so that screen readers and copy and paste work as everywhere.
+ */
+import { Button, SearchInput } from '@patternfly/react-core';
+import { useVirtualizer } from '@tanstack/react-virtual';
+import { type ReactNode, useDeferredValue, useMemo, useRef, useState } from 'react';
+import { useT } from '../../i18n/index.ts';
+import { ContextMenu, type MenuEntry, type MenuPlace, RowMenu } from './row-menu.tsx';
+
+export interface Column<T> {
+  readonly key: string;
+  readonly title: string;
+  readonly render: (row: T) => ReactNode;
+  /** What to sort by; a column without it cannot be sorted. */
+  readonly sort?: (row: T) => string | number | undefined;
+  /** Numbers stand at the right end, so that their digits align. */
+  readonly numeric?: boolean;
+  /** Width in CSS; the rest is shared. */
+  readonly width?: string;
+  /** Left out on narrow screens. */
+  readonly wide?: boolean;
+  /** Shown on large screens only. */
+  readonly large?: boolean;
+}
+
+/** Rows that can be chosen, and what can then be done with all of them. */
+export interface Selection<T> {
+  readonly isSelectable: (row: T) => boolean;
+  readonly labelOf: (row: T) => string;
+  /** Buttons for the chosen rows; `clear` ends the choice. */
+  readonly actions: (rows: readonly T[], clear: () => void) => ReactNode;
+}
+
+/** What can be done with one row: behind three dots at its end, and where one clicks with the right button. */
+export interface RowActions<T> {
+  readonly nameOf: (row: T) => string;
+  readonly entries: (row: T) => readonly MenuEntry[];
+}
+
+export interface DataTableProps<T> {
+  readonly label: string;
+  readonly columns: readonly Column<T>[];
+  readonly rows: readonly T[];
+  readonly rowKey: (row: T) => string;
+  /** Texts that the filter looks at; without it there is no filter. */
+  readonly filterBy?: (row: T) => readonly (string | number | undefined)[];
+  readonly initialSort?: { readonly key: string; readonly descending?: boolean };
+  /** Stands beside the filter: buttons, choices. */
+  readonly actions?: ReactNode;
+  /** Shown when there is no row at all; teaches the first step. */
+  readonly empty: ReactNode;
+  readonly rowClass?: (row: T) => string | undefined;
+  /** As high as its rows, up to a limit, instead of filling the page. */
+  readonly inline?: boolean;
+  readonly selection?: Selection<T>;
+  readonly menu?: RowActions<T>;
+}
+
+/** Keep in step with --ry-row in styles/tokens.css. */
+const rowHeight = 36;
+
+export function compareValues(
+  a: string | number | undefined,
+  b: string | number | undefined,
+  language = 'en',
+): number {
+  if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
+  if (typeof a === 'number' && typeof b === 'number') return a - b;
+  return collator(language).compare(String(a), String(b));
+}
+
+const collators = new Map<string, Intl.Collator>();
+function collator(language: string): Intl.Collator {
+  let one = collators.get(language);
+  if (!one) {
+    one = new Intl.Collator(language, { numeric: true, sensitivity: 'base' });
+    collators.set(language, one);
+  }
+  return one;
+}
+
+export function DataTable<T>(props: DataTableProps<T>) {
+  const t = useT();
+  const [filter, setFilter] = useState('');
+  const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set());
+  const shownFilter = useDeferredValue(filter).trim().toLowerCase();
+  const [sort, setSort] = useState(props.initialSort);
+  const { rows, columns, filterBy } = props;
+
+  const visible = useMemo(() => {
+    const words = shownFilter.split(/\s+/).filter(Boolean);
+    const kept =
+      words.length > 0 && filterBy
+        ? rows.filter((row) => {
+            const texts = filterBy(row).map((text) => String(text ?? '').toLowerCase());
+            return words.every((word) => texts.some((text) => text.includes(word)));
+          })
+        : rows;
+    const value = columns.find((column) => column.key === sort?.key)?.sort;
+    if (!value) return kept;
+    const sign = sort?.descending ? -1 : 1;
+    return [...kept].sort((a, b) => sign * compareValues(value(a), value(b)));
+  }, [rows, columns, filterBy, shownFilter, sort]);
+
+  const { selection, rowKey } = props;
+  const chosenRows = selection ? rows.filter((row) => chosen.has(rowKey(row))) : [];
+  const clear = () => setChosen(new Set());
+
+  return (
+    <div className={props.inline ? 'ry-data-table ry-inline' : 'ry-data-table'}>
+      {filterBy || props.actions ? (
+        <div className="ry-toolbar">
+          {selection && chosenRows.length > 0 ? (
+            <div className="ry-bulk" role="toolbar" aria-label={t('table.actions')}>
+              <span className="ry-bulk-count" role="status">
+                {t('table.chosen', { count: chosenRows.length })}
+              </span>
+              {selection.actions(chosenRows, clear)}
+              <Button variant="link" onClick={clear}>
+                {t('table.clearChoice')}
+              </Button>
+            </div>
+          ) : (
+            <>
+              {filterBy ? (
+                <SearchInput
+                  className="ry-toolbar-filter"
+                  aria-label={t('table.filter')}
+                  placeholder={t('table.filter')}
+                  value={filter}
+                  onChange={(_, value) => setFilter(value)}
+                  onClear={() => setFilter('')}
+                  resetButtonLabel={t('action.clear')}
+                />
+              ) : null}
+              {filterBy ? (
+                <span className="ry-toolbar-count" role="status">
+                  {visible.length === rows.length
+                    ? t('table.count', { count: rows.length })
+                    : t('table.countOf', { shown: visible.length, count: rows.length })}
+                </span>
+              ) : null}
+              <div className="ry-toolbar-actions">{props.actions}</div>
+            </>
+          )}
+        </div>
+      ) : null}
+      {rows.length === 0 ? (
+        <div className="ry-empty-slot">{props.empty}</div>
+      ) : (
+        <TableBody
+          {...props}
+          rows={visible}
+          sort={sort}
+          onSort={(key) => setSort({ key, descending: sort?.key === key && !sort.descending })}
+          chosen={chosen}
+          onChoose={setChosen}
+        />
+      )}
+    </div>
+  );
+}
+
+interface BodyProps<T> extends DataTableProps<T> {
+  readonly sort: DataTableProps<T>['initialSort'];
+  readonly onSort: (key: string) => void;
+  readonly chosen: ReadonlySet<string>;
+  readonly onChoose: (chosen: ReadonlySet<string>) => void;
+}
+
+function TableBody<T>(props: BodyProps<T>) {
+  const { label, columns, rows, rowKey, sort, onSort, rowClass, selection, menu, chosen, onChoose } = props;
+  const t = useT();
+  const [menuAt, setMenuAt] = useState<{ place: MenuPlace; row: T }>();
+  const scroller = useRef<HTMLDivElement>(null);
+  const virtual = useVirtualizer({
+    count: rows.length,
+    getScrollElement: () => scroller.current,
+    estimateSize: () => rowHeight,
+    overscan: 10,
+    getItemKey: (index) => rowKey(rows[index] as T),
+  });
+  const items = virtual.getVirtualItems();
+  const before = items[0]?.start ?? 0;
+  const after = virtual.getTotalSize() - (items[items.length - 1]?.end ?? 0);
+  return (
+    <div ref={scroller} className="ry-table-scroller" tabIndex={0} role="region" aria-label={label}>
+      <table className="ry-table" aria-rowcount={rows.length + 1}>
+        <caption className="ry-hidden">{label}</caption>
+        <colgroup>
+          {selection ? <col style={{ inlineSize: '44px' }} /> : null}
+          {columns.map((column) => (
+            <col
+              key={column.key}
+              className={breadthClass(column)}
+              style={column.width ? { inlineSize: column.width } : undefined}
+            />
+          ))}
+          {menu ? <col style={{ inlineSize: '52px' }} /> : null}
+        </colgroup>
+        <thead>
+          <tr>
+            {selection ? (
+              <ChooseAll
+                keys={rows.filter(selection.isSelectable).map(rowKey)}
+                chosen={chosen}
+                onChoose={onChoose}
+              />
+            ) : null}
+            {columns.map((column) => (
+              <HeadCell
+                key={column.key}
+                column={column}
+                direction={
+                  sort?.key === column.key ? (sort.descending ? 'descending' : 'ascending') : undefined
+                }
+                onSort={onSort}
+              />
+            ))}
+            {menu ? (
+              <th scope="col">
+                <span className="ry-hidden">{t('table.actions')}</span>
+              </th>
+            ) : null}
+          </tr>
+        </thead>
+        <tbody>
+          {before > 0 ? <tr aria-hidden style={{ blockSize: before }} /> : null}
+          {items.map((item) => {
+            const row = rows[item.index] as T;
+            const isChosen = chosen.has(rowKey(row));
+            return (
+              <tr
+                key={item.key}
+                // On a phone rows have as many lines as they need.
+                ref={virtual.measureElement}
+                data-index={item.index}
+                aria-rowindex={item.index + 2}
+                className={
+                  [rowClass?.(row), isChosen ? 'ry-chosen' : ''].filter(Boolean).join(' ') || undefined
+                }
+                style={{ blockSize: rowHeight }}
+                onContextMenu={(event) => {
+                  if (!menu || menu.entries(row).length === 0) return;
+                  event.preventDefault();
+                  setMenuAt({ place: { x: event.clientX, y: event.clientY }, row });
+                }}
+              >
+                {selection ? (
+                  <td className="ry-check-cell">
+                    {selection.isSelectable(row) ? (
+                      <input
+                        type="checkbox"
+                        className="ry-check"
+                        aria-label={t('table.choose', { name: selection.labelOf(row) })}
+                        checked={isChosen}
+                        onChange={() => onChoose(toggled(chosen, rowKey(row)))}
+                      />
+                    ) : null}
+                  </td>
+                ) : null}
+                {columns.map((column) => (
+                  <td key={column.key} className={cellClass(column)}>
+                    {column.render(row)}
+                  </td>
+                ))}
+                {menu ? (
+                  <td className="ry-menu-cell">
+                    {menu.entries(row).length > 0 ? (
+                      <RowMenu
+                        label={t('table.actionsOf', { name: menu.nameOf(row) })}
+                        entries={() => menu.entries(row)}
+                      />
+                    ) : null}
+                  </td>
+                ) : null}
+              </tr>
+            );
+          })}
+          {after > 0 ? <tr aria-hidden style={{ blockSize: after }} /> : null}
+        </tbody>
+      </table>
+      {rows.length === 0 ? <p className="ry-table-nothing">{t('table.nothing')}</p> : null}
+      {menu && menuAt ? (
+        <ContextMenu
+          label={t('table.actionsOf', { name: menu.nameOf(menuAt.row) })}
+          at={menuAt.place}
+          entries={menu.entries(menuAt.row)}
+          onClose={() => setMenuAt(undefined)}
+        />
+      ) : null}
+    </div>
+  );
+}
+
+function toggled(chosen: ReadonlySet<string>, key: string): ReadonlySet<string> {
+  const next = new Set(chosen);
+  if (!next.delete(key)) next.add(key);
+  return next;
+}
+
+/** Chooses every row that the filter leaves, or none. */
+function ChooseAll(props: {
+  keys: readonly string[];
+  chosen: ReadonlySet<string>;
+  onChoose: (chosen: ReadonlySet<string>) => void;
+}) {
+  const t = useT();
+  const { keys, chosen, onChoose } = props;
+  const count = keys.filter((key) => chosen.has(key)).length;
+  const all = count > 0 && count === keys.length;
+  return (
+    <th scope="col" className="ry-check-cell">
+      <input
+        type="checkbox"
+        className="ry-check"
+        aria-label={t('table.chooseAll')}
+        ref={(box) => {
+          if (box) box.indeterminate = count > 0 && !all;
+        }}
+        checked={all}
+        disabled={keys.length === 0}
+        onChange={() => onChoose(new Set(all ? [] : keys))}
+      />
+    </th>
+  );
+}
+
+const breadthClass = (column: { wide?: boolean; large?: boolean }): string | undefined =>
+  column.large ? 'ry-large' : column.wide ? 'ry-wide' : undefined;
+
+function cellClass(column: { numeric?: boolean; wide?: boolean; large?: boolean }): string | undefined {
+  return [column.numeric ? 'ry-number' : '', breadthClass(column)].filter(Boolean).join(' ') || undefined;
+}
+
+function HeadCell<T>(props: {
+  column: Column<T>;
+  direction: 'ascending' | 'descending' | undefined;
+  onSort: (key: string) => void;
+}) {
+  const { column, direction, onSort } = props;
+  return (
+    <th
+      scope="col"
+      className={cellClass(column)}
+      {...(column.sort ? { 'aria-sort': direction ?? 'none' } : {})}
+    >
+      {column.sort ? (
+        <button type="button" className="ry-sort" onClick={() => onSort(column.key)}>
+          {column.title}
+          <span aria-hidden className="ry-sort-mark">
+            {direction === 'ascending' ? '▲' : direction === 'descending' ? '▼' : ''}
+          </span>
+        </button>
+      ) : (
+        column.title
+      )}
+    </th>
+  );
+}

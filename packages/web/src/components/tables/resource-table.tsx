@@ -1,0 +1,199 @@
+import { Button } from '@patternfly/react-core';
+import { type ReactNode, useMemo } from 'react';
+import { Link } from 'react-router';
+import type { PowerAction } from '../../api/guest-kinds.ts';
+import { useNodeNames } from '../../api/hooks.ts';
+import { canOnGuest, useCan } from '../../api/privileges.ts';
+import { condition, type Guest, isGuest, labelOf, pathOf, type Resource, tagsOf } from '../../api/rows.ts';
+import { type Translate, useT } from '../../i18n/index.ts';
+import { ask } from '../../pages/guest/actions/ask.ts';
+import { guestMenu } from '../../pages/guest/actions/guest-menu.ts';
+import { actionLabels } from '../../pages/guest/actions/guest-run.ts';
+import { useFormat } from '../../util/use-format.ts';
+import { Measure } from '../charts/measure.tsx';
+import { UseCell } from '../charts/meter.tsx';
+import { kindWord, ObjectIcon, StateBadge } from '../object-icon.tsx';
+import { Tags } from '../tags.tsx';
+import { type Column, DataTable, type RowActions, type Selection } from './data-table.tsx';
+import { noTrend, TrendCell } from './trend-cell.tsx';
+
+const filterBy = (t: Translate) => (row: Resource) => [
+  row.vmid,
+  row.name ?? row.storage ?? row.node,
+  row.node,
+  row.ip,
+  row.type,
+  kindWord(row, t),
+  condition(row),
+  row.tags,
+  row.pool,
+  row.lock,
+];
+
+const memoryShare = (row: Resource) => (row.maxmem ? (row.mem ?? 0) / row.maxmem : undefined);
+
+/** Usage of what runs; nothing for storages and for guests that are stopped. */
+function Usage(props: { row: Resource; of: 'cpu' | 'mem'; share: number | undefined; label: string }) {
+  const { row, of, share, label } = props;
+  const idle = row.type === 'storage' || ['stopped', 'offline', 'unknown'].includes(row.status ?? 'unknown');
+  if (idle) return noTrend;
+  return isGuest(row) ? (
+    <TrendCell vmid={row.vmid} of={of} share={share} />
+  ) : (
+    <UseCell share={share} label={label} />
+  );
+}
+
+function useColumns(hideNode: boolean): Column<Resource>[] {
+  const t = useT();
+  const format = useFormat();
+  return [
+    {
+      key: 'id',
+      title: t('column.id'),
+      width: 'min(4.5rem, 13vw)',
+      sort: (row) => row.vmid,
+      render: (row) => <span className="ry-measure ry-subtle">{row.vmid ?? ''}</span>,
+    },
+    {
+      key: 'name',
+      title: t('column.name'),
+      sort: (row) => row.name ?? labelOf(row),
+      render: (row) => (
+        <Link to={pathOf(row)} className="ry-object-link">
+          <ObjectIcon row={row} bare />
+          <span className="ry-ellipsis">{isGuest(row) ? (row.name ?? row.vmid) : labelOf(row)}</span>
+        </Link>
+      ),
+    },
+    {
+      key: 'status',
+      title: t('column.status'),
+      width: 'min(8.5rem, 28vw)',
+      sort: condition,
+      render: (row) => <StateBadge row={row} />,
+    },
+    {
+      key: 'ip',
+      title: t('column.ip'),
+      width: '8.5rem',
+      wide: true,
+      sort: (row) => row.ip,
+      render: (row) => (row.ip ? <span className="ry-measure">{row.ip}</span> : dash),
+    },
+    ...(hideNode
+      ? []
+      : [
+          {
+            key: 'node',
+            title: t('column.node'),
+            width: '6.5rem',
+            wide: true,
+            sort: (row: Resource) => row.node,
+            render: (row: Resource) => row.node,
+          },
+        ]),
+    {
+      key: 'cpu',
+      title: t('column.cpu'),
+      width: '8.5rem',
+      wide: true,
+      sort: (row) => row.cpu,
+      render: (row) => <Usage row={row} of="cpu" share={row.cpu} label={t('column.cpu')} />,
+    },
+    {
+      key: 'memory',
+      title: t('column.memory'),
+      width: '8.5rem',
+      wide: true,
+      sort: memoryShare,
+      render: (row) => <Usage row={row} of="mem" share={memoryShare(row)} label={t('column.memory')} />,
+    },
+    {
+      key: 'size',
+      title: t('column.disk'),
+      width: '6.5rem',
+      numeric: true,
+      large: true,
+      sort: (row) => row.maxdisk,
+      render: (row) => (row.maxdisk ? <Measure text={format.bytes(row.maxdisk)} /> : dash),
+    },
+    {
+      key: 'uptime',
+      title: t('column.uptime'),
+      width: '7.5rem',
+      numeric: true,
+      wide: true,
+      sort: (row) => row.uptime,
+      render: (row) => (row.uptime ? <Measure text={format.duration(row.uptime)} /> : dash),
+    },
+    {
+      key: 'tags',
+      title: t('guest.tags'),
+      width: '11rem',
+      large: true,
+      sort: (row) => row.tags,
+      render: (row) => <Tags tags={tagsOf(row)} />,
+    },
+  ];
+}
+
+const dash = <span className="ry-subtle">–</span>;
+
+/** Actions that make sense for many guests at once. */
+const bulkActions: readonly PowerAction[] = ['start', 'shutdown', 'reboot', 'stop'];
+
+/** Menus of single guests, and the buttons for many. */
+export function useGuestActions(): { selection: Selection<Resource>; menu: RowActions<Resource> } {
+  const t = useT();
+  const can = useCan();
+  const nodes = useNodeNames().length;
+  return {
+    menu: {
+      nameOf: labelOf,
+      entries: (row) => (isGuest(row) ? guestMenu(row, { can, t, nodes }) : []),
+    },
+    selection: {
+      labelOf,
+      isSelectable: (row) => isGuest(row) && !row.template && canOnGuest(can, row, 'VM.PowerMgmt'),
+      actions: (rows, clear) =>
+        bulkActions.map((action) => (
+          <Button
+            key={action}
+            variant="secondary"
+            onClick={() => {
+              ask({ action, guests: rows.filter((row): row is Guest => isGuest(row)) });
+              clear();
+            }}
+          >
+            {t(actionLabels[action])}
+          </Button>
+        )),
+    },
+  };
+}
+
+/** Guests, nodes and storages in one table. */
+export function ResourceTable(props: {
+  rows: readonly Resource[];
+  label: string;
+  empty: ReactNode;
+  actions?: ReactNode;
+  hideNode?: boolean;
+}) {
+  const t = useT();
+  const filter = useMemo(() => filterBy(t), [t]);
+  return (
+    <DataTable<Resource>
+      label={props.label}
+      rows={props.rows}
+      rowKey={(row) => row.id}
+      filterBy={filter}
+      initialSort={{ key: 'id' }}
+      columns={useColumns(props.hideNode ?? false)}
+      empty={props.empty}
+      actions={props.actions}
+      {...useGuestActions()}
+    />
+  );
+}

@@ -1,0 +1,97 @@
+/** The definition of a storage as its form has it, and back: which properties there are comes from the API's own facts. */
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { storageList } from '@ryokan/api/methods/storage/storage.ts';
+import {
+  isFixedOption,
+  type StorageOption,
+  storageOptionSchema,
+  storageTypeFacts,
+} from '@ryokan/api/schema/storage-types.ts';
+import type { FieldValue, FieldValues } from '../../../forms/schema-field.tsx';
+
+export type StorageDefinition = ResultOf<typeof storageList>[number] & Readonly<Record<string, unknown>>;
+
+export interface StorageDraft {
+  readonly content: readonly string[];
+  readonly enabled: boolean;
+  readonly values: FieldValues;
+}
+
+/** Are new backups on this storage deduplicated? */
+export const deduplicates = (type: string, option: unknown): boolean =>
+  type === 'pbs' || type === 's3' || Boolean(Number(option ?? 0));
+
+/** Where the data is, in one line: `nas.example.com:/export`, `pve/data`, `/mnt/disk`. */
+export function placeOf(definition: StorageDefinition): string {
+  const first = (...options: readonly StorageOption[]) =>
+    options.map((option) => definition[option]).find((value) => value !== undefined && value !== '');
+  const join = (separator: string, ...parts: readonly unknown[]) =>
+    parts.filter((part) => part !== undefined).join(separator);
+  const server = first('server');
+  if (server !== undefined) return join(':', server, first('export', 'share', 'datastore'));
+  if (first('portal') !== undefined) return join(' ', first('portal'), first('target'));
+  return join('/', first('endpoint', 'vgname', 'pool', 'path'), first('bucket', 'thinpool'));
+}
+
+/** Properties in the order of the form; those that are set once only for a new storage. */
+export function formOptions(type: string, isNew: boolean): StorageOption[] {
+  const facts = storageTypeFacts(type);
+  const keepsBackups = facts?.content.some((one) => one === 'backup');
+  const common = [...(keepsBackups ? ['prune-backups' as const] : []), 'nodes' as const];
+  const all = facts ? [...facts.required, ...facts.options, ...common] : [];
+  return all.filter((option) => isNew || !isFixedOption(option));
+}
+
+export const newDraft = (type: string): StorageDraft => ({
+  content: storageTypeFacts(type)?.defaultContent ?? [],
+  enabled: true,
+  values: {},
+});
+
+/** A value of a definition as its field has it: switches travel as 0 and 1, and a path that has to be mounted counts as yes. */
+function fieldValue(option: StorageOption, value: unknown): FieldValue {
+  if (value === undefined || value === null) return undefined;
+  if (storageOptionSchema(option).type === 'boolean') return Boolean(Number(value));
+  if (option === 'is_mountpoint') return /^(0|no|off|false)$/i.test(String(value)) ? undefined : 'yes';
+  return typeof value === 'number' ? value : String(value);
+}
+
+export function draftOf(definition: StorageDefinition): StorageDraft {
+  const options = formOptions(definition.type, false);
+  const values = options.map((option) => [option, fieldValue(option, definition[option])] as const);
+  return {
+    content: (definition.content ?? '').split(',').filter((one) => one !== '' && one !== 'none'),
+    enabled: !Number(definition.disable ?? 0),
+    values: Object.fromEntries(values.filter(([, value]) => value !== undefined)),
+  };
+}
+
+/** Contents in the usual order; what is not known here stays where it stands. */
+export function contentText(type: string, chosen: readonly string[]): string {
+  const usual: readonly string[] = storageTypeFacts(type)?.content ?? [];
+  return [
+    ...usual.filter((one) => chosen.includes(one)),
+    ...chosen.filter((one) => !usual.includes(one)),
+  ].join(',');
+}
+
+/** What a changed form sends: values that differ, and `delete` for those that are gone. */
+export function changesOf(
+  type: string,
+  before: StorageDraft,
+  after: StorageDraft,
+): Readonly<Record<string, unknown>> {
+  const names = new Set([...Object.keys(before.values), ...Object.keys(after.values)]);
+  const differing = [...names].filter((name) => before.values[name] !== after.values[name]);
+  const gone = differing.filter((name) => after.values[name] === undefined);
+  if (after.enabled && !before.enabled) gone.push('disable');
+  const content = contentText(type, after.content);
+  return {
+    ...(content === contentText(type, before.content) ? {} : { content }),
+    ...(before.enabled && !after.enabled ? { disable: true } : {}),
+    ...Object.fromEntries(
+      differing.filter((name) => !gone.includes(name)).map((name) => [name, after.values[name]]),
+    ),
+    ...(gone.length > 0 ? { delete: gone.join(',') } : {}),
+  };
+}

@@ -1,0 +1,302 @@
+/** Fields of a storage's own properties, and the search for what a server or node has to offer. */
+import { Button, ExpandableSection } from '@patternfly/react-core';
+import {
+  scanCifs,
+  scanIscsi,
+  scanLvm,
+  scanLvmThin,
+  scanNfs,
+  scanPbs,
+  scanZfs,
+} from '@ryokan/api/methods/storage/storage-scan.ts';
+import {
+  type StorageOption,
+  storageOptionSchema,
+  storageTypeFacts,
+} from '@ryokan/api/schema/storage-types.ts';
+import { useState } from 'react';
+import { useNodeNames } from '../../../api/hooks.ts';
+import { api } from '../../../api/session.ts';
+import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { SelectField, TextField } from '../../../forms/fields.tsx';
+import { type FieldTexts, type FieldValues, SchemaField } from '../../../forms/schema-field.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { deduplicates } from './storage-definition.ts';
+import { EncryptionField } from './storage-key.tsx';
+
+const mono = true;
+/** Every property has its words: the compiler finds one that was forgotten. */
+const words: Readonly<Record<Exclude<StorageOption, Unasked>, FieldTexts>> = {
+  path: { label: 'storage.folder', help: 'storage.folderHelp', placeholder: '/mnt/data', mono },
+  server: { label: 'storageOption.server', placeholder: 'nas.example.com', mono },
+  export: { label: 'storageOption.export', placeholder: '/srv/ryokan', mono },
+  share: { label: 'storageOption.share', mono },
+  portal: { label: 'storageOption.portal', placeholder: '192.0.2.1:3260', mono },
+  target: { label: 'storageOption.target', mono },
+  vgname: { label: 'storageOption.vgname', mono },
+  base: { label: 'storageOption.base', help: 'storageOption.baseHelp', mono },
+  thinpool: { label: 'storageOption.thinpool', mono },
+  pool: { label: 'storageOption.pool', mono },
+  options: { label: 'storageOption.options', placeholder: 'vers=4.2', mono },
+  endpoint: { label: 'storageOption.endpoint', placeholder: 'https://s3.example.com', mono },
+  bucket: { label: 'storageOption.bucket', mono },
+  region: { label: 'storageOption.region', placeholder: 'us-east-1', mono },
+  prefix: { label: 'storageOption.prefix', help: 'storageOption.prefixHelp', mono },
+  datastore: { label: 'storageOption.datastore', mono },
+  port: { label: 'storageOption.port' },
+  fingerprint: { label: 'storageOption.fingerprint', help: 'storageOption.fingerprintHelp', mono },
+  username: { label: 'storageOption.username' },
+  password: { label: 'storageOption.password' },
+  domain: { label: 'storageOption.domain' },
+  subdir: { label: 'storageOption.subdir', mono },
+  smbversion: { label: 'storageOption.smbversion' },
+  'data-pool': { label: 'storageOption.dataPool', help: 'storageOption.dataPoolHelp', mono },
+  namespace: { label: 'storageOption.namespace', mono },
+  monhost: { label: 'storageOption.monhost', help: 'storageOption.monhostHelp', mono },
+  keyring: { label: 'storageOption.keyring', help: 'storageOption.keyringHelp' },
+  krbd: { label: 'storageOption.krbd', help: 'storageOption.krbdHelp' },
+  blocksize: { label: 'storageOption.blocksize', placeholder: '16k', mono },
+  sparse: { label: 'storageOption.sparse' },
+  mountpoint: { label: 'storageOption.mountpoint', mono },
+  'fill-limit': { label: 'storageOption.fillLimit', help: 'storageOption.fillLimitHelp', unit: '%' },
+  saferemove: { label: 'storageOption.saferemove' },
+  tagged_only: { label: 'storageOption.taggedOnly' },
+  shared: { label: 'storage.shared', help: 'storageOption.sharedHelp' },
+  deduplicate: { label: 'storageOption.deduplicate', help: 'storageOption.deduplicateHelp' },
+  'immutable-days': {
+    label: 'storageOption.immutableDays',
+    help: 'storageOption.immutableDaysHelp',
+  },
+  format: { label: 'storageOption.format' },
+  preallocation: { label: 'storageOption.preallocation' },
+  nocow: { label: 'storage.nocow', help: 'storage.nocowHelp' },
+  is_mountpoint: { label: 'storage.mounted', help: 'storage.mountedHelp', on: 'yes' },
+  'snapshot-as-volume-chain': { label: 'storageOption.volumeChain' },
+  'prune-backups': {
+    label: 'storageOption.retention',
+    help: 'storageOption.retentionHelp',
+    placeholder: 'keep-last=3,keep-daily=7',
+    mono,
+  },
+  nodes: { label: 'storageOption.nodes', help: 'storageOption.nodesHelp', placeholder: 'pve1,pve2', mono },
+};
+
+/** Set by other dialogs, by the command line, or by a field of its own. */
+type Unasked =
+  | ('encryption-key' | 'master-pubkey' | 'content' | 'disable' | 'max-protected-backups')
+  | ('bwlimit' | 'create-base-path' | 'create-subdirs' | 'mkdir' | 'content-dirs');
+
+const secret = new Set<StorageOption>(['password', 'keyring']);
+
+/** What few storages need. */
+const advanced = new Set<StorageOption>([
+  ...(['options', 'subdir', 'smbversion', 'data-pool', 'namespace', 'krbd', 'blocksize'] as const),
+  ...(['base', 'mountpoint', 'fill-limit', 'saferemove', 'tagged_only', 'format', 'preallocation'] as const),
+  ...(['nocow', 'snapshot-as-volume-chain', 'port', 'region', 'prefix', 'immutable-days'] as const),
+  ...(['prune-backups', 'nodes'] as const),
+]);
+
+/** Where the values of a property can be looked up. */
+type Scan = (node: string, values: FieldValues) => Promise<string[]>;
+const text = (value: FieldValues[string]) => String(value ?? '');
+const scans: Readonly<Partial<Record<StorageOption, Scan>>> = {
+  export: async (node, { server }) =>
+    (await api.call(scanNfs, { node, server: text(server) })).map(({ path }) => path),
+  share: async (node, { server, username, password }) => {
+    const login = username === undefined ? {} : { username: text(username), password: text(password) };
+    return (await api.call(scanCifs, { node, server: text(server), ...login })).map(({ share }) => share);
+  },
+  datastore: async (node, { server, port, fingerprint, username, password }) => {
+    const login = { username: text(username), password: text(password) };
+    const place = {
+      ...(port ? { port: Number(port) } : {}),
+      ...(fingerprint ? { fingerprint: text(fingerprint) } : {}),
+    };
+    return (await api.call(scanPbs, { node, server: text(server), ...place, ...login })).map(
+      ({ store }) => store,
+    );
+  },
+  target: async (node, { portal }) =>
+    (await api.call(scanIscsi, { node, portal: text(portal) })).map(({ target }) => target),
+  vgname: async (node) => (await api.call(scanLvm, { node })).map(({ vg }) => vg),
+  thinpool: async (node, { vgname }) =>
+    (await api.call(scanLvmThin, { node, vg: text(vgname) })).map(({ lv }) => lv),
+};
+
+const scansOf = (type: string, options: readonly StorageOption[]): [StorageOption, Scan][] =>
+  options.flatMap((option) => {
+    const scan =
+      type === 'zfspool' && option === 'pool'
+        ? async (node: string) => (await api.call(scanZfs, { node })).map(({ pool }) => pool)
+        : scans[option];
+    return scan ? [[option, scan] as [StorageOption, Scan]] : [];
+  });
+
+export function StorageFields(props: {
+  readonly type: string;
+  readonly options: readonly StorageOption[];
+  readonly values: FieldValues;
+  readonly isNew: boolean;
+  readonly onChange: (values: FieldValues) => void;
+}) {
+  const t = useT();
+  const { type, options, values, isNew, onChange } = props;
+  const [found, setFound] = useState<Readonly<Partial<Record<StorageOption, readonly string[]>>>>({});
+  const required: readonly string[] = storageTypeFacts(type)?.required ?? [];
+  const scannable = isNew ? scansOf(type, options) : [];
+  const key = options.find((option) => option === 'encryption-key');
+  const asked = options.flatMap((option) => {
+    const its = (words as Readonly<Partial<Record<StorageOption, FieldTexts>>>)[option];
+    return its ? [{ option, its }] : [];
+  });
+  const field = ({ option, its }: (typeof asked)[number]) => {
+    const schema = storageOptionSchema(option);
+    const set = (value: FieldValues[string]) => onChange({ ...values, [option]: value });
+    if (schema.type !== 'string' || schema.enum || its.on)
+      return (
+        <SchemaField
+          key={option}
+          name={`storage-${option}`}
+          schema={schema}
+          words={its}
+          value={values[option]}
+          onChange={set}
+        />
+      );
+    const kept = secret.has(option) && !isNew ? t('storageOption.passwordKept') : undefined;
+    const help = kept ?? (its.help ? t(its.help) : undefined);
+    return (
+      <div key={option} className="ry-form-rows">
+        <TextField
+          id={`storage-${option}`}
+          label={t(its.label)}
+          {...(help ? { help } : {})}
+          {...(its.placeholder ? { placeholder: its.placeholder } : {})}
+          required={isNew && required.includes(option)}
+          mono={its.mono ?? false}
+          type={secret.has(option) ? 'password' : 'text'}
+          value={text(values[option])}
+          onChange={(value) => set(value === '' ? undefined : value)}
+        />
+        {found[option]?.length ? (
+          <fieldset className="ry-found" aria-label={t('storageScan.results')}>
+            {found[option].map((one) => (
+              <Button
+                key={one}
+                variant="secondary"
+                size="sm"
+                aria-pressed={values[option] === one}
+                onClick={() => set(one)}
+              >
+                {one}
+              </Button>
+            ))}
+          </fieldset>
+        ) : null}
+      </div>
+    );
+  };
+  const optional = asked.filter(({ option }) => !required.includes(option));
+  const rare = optional.filter(({ option }) => advanced.has(option));
+  const scan =
+    scannable.length > 0 ? (
+      <ScanButton
+        scans={scannable}
+        values={values}
+        needs={options.filter((option) => option === 'server' || option === 'portal')}
+        onFound={setFound}
+      />
+    ) : null;
+  // A backup server tells nothing without a password, which stands below.
+  const needsLogin = type === 'pbs';
+  return (
+    <>
+      {asked.filter(({ option }) => required.includes(option)).map(field)}
+      {needsLogin ? null : scan}
+      {optional.filter(({ option }) => !advanced.has(option)).map(field)}
+      {needsLogin ? scan : null}
+      {rare.length > 0 ? (
+        <ExpandableSection toggleText={t('storageOption.advanced')}>
+          <div className="ry-form-rows">{rare.map(field)}</div>
+        </ExpandableSection>
+      ) : null}
+      {key && deduplicates(type, values.deduplicate) ? (
+        <EncryptionField
+          value={values[key] === undefined ? undefined : text(values[key])}
+          onChange={(value) => onChange({ ...values, [key]: value })}
+        />
+      ) : null}
+    </>
+  );
+}
+
+/** Asks one node: pools and volume groups are its own, and servers may be open to some nodes only. */
+function ScanButton(props: {
+  readonly scans: readonly [StorageOption, Scan][];
+  readonly values: FieldValues;
+  /** What has to be known of a server before it can be asked. */
+  readonly needs: readonly StorageOption[];
+  readonly onFound: (found: Readonly<Partial<Record<StorageOption, readonly string[]>>>) => void;
+}) {
+  const t = useT();
+  const nodes = useNodeNames();
+  const [chosen, setChosen] = useState<string>();
+  const [state, setState] = useState<{ busy?: true; count?: number; error?: unknown }>({});
+  const node = chosen ?? nodes[0] ?? '';
+  const lacks = props.needs.some((option) => props.values[option] === undefined);
+  const scan = async () => {
+    setState({ busy: true });
+    try {
+      const found: Partial<Record<StorageOption, readonly string[]>> = {};
+      let { values } = props;
+      for (const [option, ask] of props.scans) {
+        if (option === 'thinpool' && !values.vgname) continue;
+        const names = await ask(node, values);
+        found[option] = names;
+        // The pools of the only volume group are what comes next.
+        if (option === 'vgname' && !values.vgname && names.length === 1)
+          values = { ...values, vgname: names[0] };
+      }
+      props.onFound(found);
+      setState({ count: Object.values(found).flat().length });
+    } catch (error) {
+      setState({ error });
+    }
+  };
+  const button = (
+    <Button
+      variant="secondary"
+      isLoading={state.busy ?? false}
+      isDisabled={(state.busy ?? false) || lacks}
+      onClick={scan}
+    >
+      {t('storageScan.start')}
+    </Button>
+  );
+  return (
+    <div className="ry-form-rows">
+      {nodes.length > 1 ? (
+        <SelectField
+          id="storage-scan-node"
+          label={t('storageScan.node')}
+          help={t('storageScan.help')}
+          value={node}
+          onChange={setChosen}
+          choices={nodes.map((one) => ({ value: one, label: one }))}
+        >
+          {button}
+        </SelectField>
+      ) : (
+        <div>{button}</div>
+      )}
+      {state.count === undefined ? null : (
+        <p className="ry-subtle" role="status">
+          {state.count === 0
+            ? t('storageScan.none', { node })
+            : t('storageScan.found', { count: state.count })}
+        </p>
+      )}
+      {state.error ? <ErrorNotice error={state.error} /> : null}
+    </div>
+  );
+}

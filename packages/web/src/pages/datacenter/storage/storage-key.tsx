@@ -1,0 +1,51 @@
+/** The key of encrypted backups in the form of a storage. */
+import { useState } from 'react';
+import { SelectField, TextField } from '../../../forms/fields.tsx';
+import { useT } from '../../../i18n/index.ts';
+
+/** `value`: undefined for none, `autogen`, the file of a key, or the fingerprint of the present one. */
+export function EncryptionField(props: {
+  readonly value: string | undefined;
+  readonly onChange: (value: string | undefined) => void;
+}) {
+  const t = useT();
+  const { value, onChange } = props;
+  const [present] = useState(value);
+  const [text, setText] = useState('');
+  const choice =
+    value === undefined ? 'off' : value === 'autogen' ? 'new' : value === present ? 'present' : 'own';
+  const values = { off: undefined, new: 'autogen', present, own: text } as const;
+  return (
+    <>
+      <SelectField
+        id="storage-encryption"
+        label={t('storageKey.label')}
+        help={t(present !== undefined && value !== present ? 'storageKey.changeHelp' : 'storageKey.help')}
+        value={choice}
+        onChange={(next) => onChange(values[next as keyof typeof values])}
+        choices={[
+          { value: 'off', label: t('storageKey.off') },
+          ...(present === undefined
+            ? []
+            : [{ value: 'present', label: t('storageKey.present', { fingerprint: present.slice(0, 23) }) }]),
+          { value: 'new', label: t('storageKey.new') },
+          { value: 'own', label: t('storageKey.own') },
+        ]}
+      />
+      {choice === 'own' ? (
+        <TextField
+          id="storage-encryption-key"
+          label={t('storageKey.file')}
+          help={t('storageKey.fileHelp')}
+          required
+          mono
+          value={text}
+          onChange={(next) => {
+            setText(next);
+            onChange(next);
+          }}
+        />
+      ) : null}
+    </>
+  );
+}

@@ -1,0 +1,97 @@
+import { Button, Dropdown, MenuToggle, MenuToggleAction, Tooltip } from '@patternfly/react-core';
+import CloneIcon from '@patternfly/react-icons/dist/esm/icons/clone-icon';
+import PlayIcon from '@patternfly/react-icons/dist/esm/icons/play-icon';
+import PowerOffIcon from '@patternfly/react-icons/dist/esm/icons/power-off-icon';
+import type { GuestState } from '@ryokan/api/guest-actions.ts';
+import { type ReactNode, useState } from 'react';
+import { useNodeNames } from '../../../api/hooks.ts';
+import { useCan } from '../../../api/privileges.ts';
+import type { Guest } from '../../../api/rows.ts';
+import { MenuEntries, type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { openSpice } from '../console/spice.ts';
+import { manageEntries, powerEntries } from './guest-menu.ts';
+
+/** Buttons of a guest: what cannot be done now stands there too, with the reason. */
+export function GuestActions(props: { guest: Guest; state: GuestState; spice: boolean }) {
+  const { guest, state, spice } = props;
+  const t = useT();
+  const can = useCan();
+  const nodes = useNodeNames().length;
+  const options = { can, t, state, nodes };
+  const manage = manageEntries(guest, options);
+  const power = powerEntries(guest, options);
+  const find = (key: string) => power.find((one) => one.key === key);
+  const clone = manage.find((one) => one.key === 'clone');
+  const resume = find('resume');
+  const canResume = resume && resume.reason === undefined && state.status !== 'stopped';
+  const viewer: MenuEntry = {
+    key: 'spice',
+    label: t('spice.open'),
+    reason: manage.find((one) => one.key === 'console')?.reason,
+    onClick: () => void openSpice(guest),
+  };
+  return (
+    <>
+      {state.template ? (
+        <ActionButton entry={clone} icon={<CloneIcon />} />
+      ) : (
+        <>
+          <ActionButton entry={canResume ? resume : find('start')} icon={<PlayIcon />} />
+          <PowerButton
+            main={find('shutdown')}
+            entries={power.filter((one) => !['start', 'shutdown'].includes(one.key))}
+          />
+        </>
+      )}
+      <RowMenu
+        label={t('guest.moreMenu')}
+        entries={spice && !state.template ? [...manage.slice(0, 1), viewer, ...manage.slice(1)] : manage}
+      />
+    </>
+  );
+}
+
+/** Shut down, and behind the arrow whatever else switches a guest. */
+function PowerButton({ main, entries }: { main: MenuEntry | undefined; entries: readonly MenuEntry[] }) {
+  const t = useT();
+  const [open, setOpen] = useState(false);
+  if (!main) return null;
+  return (
+    <Dropdown
+      isOpen={open}
+      onOpenChange={setOpen}
+      popperProps={{ position: 'end' }}
+      toggle={(ref) => (
+        <MenuToggle
+          ref={ref}
+          isExpanded={open}
+          aria-label={t('guest.powerMenu')}
+          onClick={() => setOpen(!open)}
+          splitButtonItems={[
+            <MenuToggleAction key="main" onClick={main.onClick} isDisabled={main.reason !== undefined}>
+              <PowerOffIcon /> {main.label}
+            </MenuToggleAction>,
+          ]}
+        />
+      )}
+    >
+      <MenuEntries entries={entries} onChosen={() => setOpen(false)} />
+    </Dropdown>
+  );
+}
+
+function ActionButton({ entry, icon }: { entry: MenuEntry | undefined; icon: ReactNode }) {
+  if (!entry) return null;
+  const button = (
+    <Button
+      variant="secondary"
+      icon={icon}
+      isAriaDisabled={entry.reason !== undefined}
+      onClick={entry.onClick}
+    >
+      {entry.label}
+    </Button>
+  );
+  return entry.reason ? <Tooltip content={entry.reason}>{button}</Tooltip> : button;
+}

@@ -1,0 +1,88 @@
+import { nameOf, type PowerAction } from '../../../api/guest-kinds.ts';
+import { useTasks } from '../../../api/hooks.ts';
+import { type Guest, guestState } from '../../../api/rows.ts';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { ask, type Question } from './ask.ts';
+import CloneDialog from './clone-dialog.tsx';
+import { actionLabels, confirmText, runForAll, shutdownTasks, startAction } from './guest-run.ts';
+import HibernateDialog from './hibernate-dialog.tsx';
+import MigrateDialog from './migrate-dialog.tsx';
+import RemoveGuestDialog from './remove-dialog.tsx';
+import TemplateDialog from './template-dialog.tsx';
+
+/** The dialog for what was asked about a guest, or about many. */
+export default function GuestDialogs({ question }: { question: Question }) {
+  const onClose = () => ask(undefined);
+  if ('guests' in question) return <BulkDialog {...question} onClose={onClose} />;
+  const { guest, action } = question;
+  const props = { guest, onClose };
+  switch (action) {
+    case 'clone':
+      return <CloneDialog {...props} template={Boolean(guestState(guest).template)} />;
+    case 'migrate':
+      return <MigrateDialog {...props} />;
+    case 'template':
+      return <TemplateDialog {...props} />;
+    case 'hibernate':
+      return <HibernateDialog {...props} />;
+    case 'remove':
+      return <RemoveGuestDialog {...props} />;
+    default:
+      return <PowerDialog {...props} action={action} />;
+  }
+}
+
+const isRisky = (action: PowerAction) => action === 'stop' || action === 'reset';
+
+function PowerDialog(props: { guest: Guest; action: PowerAction; onClose: () => void }) {
+  const t = useT();
+  const { guest, action, onClose } = props;
+  const tasks = useTasks();
+  // Stop does not wait for a shutdown that is under way: it ends it.
+  const overrules = action === 'stop' && shutdownTasks(tasks, guest.vmid).length > 0;
+  return (
+    <ConfirmDialog
+      title={t('guest.confirmTitle', { action: t(actionLabels[action]), name: nameOf(guest) })}
+      confirm={t(actionLabels[action])}
+      danger={isRisky(action)}
+      onClose={onClose}
+      run={() => startAction(guest, action)}
+    >
+      {overrules ? <Alert isInline variant="info" title={t('guest.overrulesShutdown')} /> : null}
+      <p>{t(confirmText(guest, action) ?? actionLabels[action])}</p>
+    </ConfirmDialog>
+  );
+}
+
+const mostNames = 12;
+
+function BulkDialog(props: { guests: readonly Guest[]; action: PowerAction; onClose: () => void }) {
+  const t = useT();
+  const { guests, action, onClose } = props;
+  const [first] = guests;
+  const text = first && confirmText(first, action);
+  return (
+    <ConfirmDialog
+      title={t('bulk.title', { action: t(actionLabels[action]), count: guests.length })}
+      confirm={t(actionLabels[action])}
+      danger={isRisky(action)}
+      onClose={onClose}
+      run={async () => {
+        // A message tells how it went: with many guests it takes a while.
+        void runForAll(guests, action);
+      }}
+    >
+      {text ? <p>{t(text)}</p> : null}
+      <ul className="ry-id-list">
+        {guests.slice(0, mostNames).map((guest) => (
+          <li key={guest.id}>{nameOf(guest)}</li>
+        ))}
+        {guests.length > mostNames ? (
+          <li className="ry-subtle">{t('bulk.more', { count: guests.length - mostNames })}</li>
+        ) : null}
+      </ul>
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,105 @@
+/** What can be done with a guest, as entries of a menu: the same in tables, in the resource tree and on its own page. */
+import {
+  type ActionState,
+  type GuestAction,
+  type GuestState,
+  guestActions,
+} from '@ryokan/api/guest-actions.ts';
+import type { PowerAction } from '../../../api/guest-kinds.ts';
+import { type Can, canOnGuest } from '../../../api/privileges.ts';
+import { type Guest, guestState } from '../../../api/rows.ts';
+import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
+import type { Translate } from '../../../i18n/index.ts';
+import { ask, type FormAction, requestAction } from './ask.ts';
+import { actionLabels, hasPower, openConsoleWindow, reasonText } from './guest-run.ts';
+
+const privileges: Readonly<Partial<Record<GuestAction, string>>> = {
+  remove: 'VM.Allocate',
+  template: 'VM.Allocate',
+  clone: 'VM.Clone',
+  migrate: 'VM.Migrate',
+  console: 'VM.Console',
+  snapshot: 'VM.Snapshot',
+};
+
+/** Why the user cannot do something with a guest now; undefined when it is possible. */
+export function reasonAgainst(
+  one: ActionState | undefined,
+  guest: Guest,
+  state: GuestState,
+  can: Can,
+  t: Translate,
+): string | undefined {
+  if (!one) return undefined;
+  if (!canOnGuest(can, guest, privileges[one.action] ?? 'VM.PowerMgmt')) return t('reason.noPermission');
+  return one.reason ? reasonText(one.reason.key, state.lock, t) : undefined;
+}
+
+export interface GuestMenuOptions {
+  readonly can: Can;
+  readonly t: Translate;
+  /** How many nodes the cluster has. */
+  readonly nodes: number;
+  /** Fresher than the list's, where it is known. */
+  readonly state?: GuestState;
+}
+
+const isRisky = (action: GuestAction) => action === 'stop' || action === 'reset';
+
+/** Power actions in the order of the menu. */
+export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'nodes'>): MenuEntry[] {
+  const { can, t, state = guestState(guest) } = options;
+  const actions = new Map(guestActions(state).map((one) => [one.action, one]));
+  const entry = (action: PowerAction): MenuEntry => ({
+    key: action,
+    label: t(actionLabels[action]),
+    reason: reasonAgainst(actions.get(action), guest, state, can, t),
+    danger: isRisky(action),
+    onClick: () => requestAction(guest, action),
+  });
+  const hibernate: MenuEntry = {
+    ...entry('suspend'),
+    key: 'hibernate',
+    label: t('guest.hibernate'),
+    onClick: () => ask({ guest, action: 'hibernate' }),
+  };
+  const order = ['start', 'shutdown', 'reboot', 'suspend', 'resume', 'stop', 'reset'] as const;
+  return order
+    .filter((action) => hasPower(guest, action))
+    .flatMap((action) =>
+      action === 'suspend' && guest.type === 'qemu' ? [entry(action), hibernate] : [entry(action)],
+    );
+}
+
+/** Console, clone, template, removal. */
+export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
+  const { can, t, state = guestState(guest) } = options;
+  const actions = new Map(guestActions(state).map((one) => [one.action, one]));
+  const form = (action: Exclude<FormAction, 'hibernate'>, more: Partial<MenuEntry> = {}): MenuEntry => ({
+    key: action,
+    label: t(actionLabels[action]),
+    reason: reasonAgainst(actions.get(action), guest, state, can, t),
+    onClick: () => ask({ guest, action }),
+    ...more,
+  });
+  const console: MenuEntry = {
+    key: 'console',
+    label: t('console.popup'),
+    reason: reasonAgainst(actions.get('console'), guest, state, can, t),
+    divided: true,
+    onClick: () => openConsoleWindow(guest),
+  };
+  return [
+    ...(state.template ? [] : [console]),
+    form('clone'),
+    ...(options.nodes > 1 ? [form('migrate')] : []),
+    ...(state.template ? [] : [form('template')]),
+    form('remove', { divided: true, danger: true }),
+  ];
+}
+
+/** Everything, for rows of lists. A template has no power to switch. */
+export function guestMenu(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
+  const power = guest.template ? [] : powerEntries(guest, options);
+  return [...power, ...manageEntries(guest, options)];
+}

@@ -1,0 +1,155 @@
+/** What the buttons of a guest call, and what they are called. */
+import { ApiError } from '@ryokan/api/client.ts';
+import type { GuestAction } from '@ryokan/api/guest-actions.ts';
+import { clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
+import { type GuestRef, nameOf, type PowerAction, powerOf } from '../../../api/guest-kinds.ts';
+import { callKey, queryClient } from '../../../api/query.ts';
+import type { Guest, Task } from '../../../api/rows.ts';
+import { run } from '../../../api/run.ts';
+import { api } from '../../../api/session.ts';
+import { describeError } from '../../../components/feedback/error-notice.tsx';
+import { toast, toastError } from '../../../components/feedback/toasts.tsx';
+import { type PlainKey, type Translate, translate } from '../../../i18n/index.ts';
+
+/** Whether a guest of this kind has an action that is one call. */
+export function hasPower(guest: Pick<GuestRef, 'type'>, word: string): word is PowerAction {
+  return Object.hasOwn(powerOf(guest).power, word);
+}
+
+/** Words of the actions that switch a guest; `actionLabels` has those of all actions. */
+export const powerLabels = {
+  start: 'guest.start',
+  shutdown: 'guest.shutdown',
+  stop: 'guest.stop',
+  reboot: 'guest.reboot',
+  reset: 'guest.reset',
+  suspend: 'guest.suspend',
+  resume: 'guest.resume',
+} as const satisfies Readonly<Record<PowerAction, PlainKey>>;
+
+export const actionLabels: Readonly<Record<GuestAction, PlainKey>> = {
+  ...powerLabels,
+  console: 'guest.console',
+  snapshot: 'guest.snapshot',
+  rollback: 'guest.rollback',
+  clone: 'guest.clone',
+  migrate: 'guest.migrate',
+  template: 'guest.template',
+  edit: 'guest.edit',
+  remove: 'guest.remove',
+};
+
+/** A console in a window of its own; `port` names a serial port of a VM instead of its screen. */
+export function openConsoleWindow(guest: Pick<GuestRef, 'type' | 'vmid'>, port?: string): void {
+  const path = `/console/${guest.type}/${guest.vmid}${port ? `/${port}` : ''}`;
+  window.open(path, `ryokan-console-${guest.vmid}-${port ?? 'vnc'}`, 'popup,width=1040,height=820');
+}
+
+/** Actions that interrupt the guest's work ask first, and say what happens; undefined for the others. */
+export function confirmText(guest: Pick<GuestRef, 'type'>, action: PowerAction): PlainKey | undefined {
+  return powerOf(guest).confirm[action];
+}
+
+export function reasonText(key: string, lock: string | undefined, t: Translate): string {
+  switch (key) {
+    case 'template':
+      return t('reason.template');
+    case 'protected':
+      return t('reason.protected');
+    case 'locked':
+      return t('reason.locked', { lock: lock ?? '' });
+    case 'not-running':
+      return t('reason.notRunning');
+    case 'still-running':
+      return t('reason.stillRunning');
+    case 'already-running':
+      return t('reason.alreadyRunning');
+    case 'is-paused':
+      return t('reason.isPaused');
+    case 'not-paused':
+      return t('reason.notPaused');
+    case 'is-hibernated':
+      return t('reason.isHibernated');
+    default:
+      return t('reason.stateUnknown');
+  }
+}
+
+/** Shutdowns of a guest that are under way. */
+export function shutdownTasks(tasks: readonly Task[], vmid: number): Task[] {
+  return tasks.filter(
+    (task) =>
+      task.endtime === undefined &&
+      task.id === String(vmid) &&
+      ['qmshutdown', 'vzshutdown', 'qmreboot', 'vzreboot'].includes(task.type),
+  );
+}
+
+const runningTasks = () => queryClient.getQueryData<Task[]>(callKey(clusterTasks, {})) ?? [];
+
+/** Starts the task of an action. */
+export function startAction(
+  guest: GuestRef,
+  action: PowerAction,
+  more: Readonly<Record<string, boolean>> = {},
+): Promise<unknown> {
+  const { node, vmid } = guest;
+  const method = powerOf(guest).power[action];
+  if (!method) return Promise.resolve();
+  // A shutdown holds the guest until it gives up; a stop must not wait for that.
+  const overrule =
+    action === 'stop' && shutdownTasks(runningTasks(), vmid).length > 0 ? { 'overrule-shutdown': true } : {};
+  return api.call(method, { node, vmid, ...overrule, ...more });
+}
+
+/** Starts the task of an action; failures become a message. */
+export async function runAction(
+  guest: GuestRef & { readonly name?: string | undefined },
+  action: PowerAction,
+): Promise<void> {
+  const title = translate('guest.actionFailed', {
+    action: translate(actionLabels[action]),
+    name: nameOf(guest),
+  });
+  await run(title, () =>
+    startAction(guest, action).catch((error: unknown) => {
+      if (!(error instanceof ApiError && error.text?.id === 'guest.mayRunElsewhere')) throw error;
+      // Without a quorum a person has to decide, who reads here what is at risk.
+      toast({
+        variant: 'warning',
+        title,
+        body: describeError(error, translate).text,
+        link: {
+          text: translate('guest.startAnyway'),
+          onClick: () => void run(title, () => startAction(guest, action, { 'without-quorum': true })),
+        },
+      });
+    }),
+  );
+}
+
+/** Calls at the same time when many guests are meant. */
+const concurrency = 4;
+
+/** The same for many guests: their tasks are in the task bar, and one message names those that were refused. */
+export async function runForAll(guests: readonly Guest[], action: PowerAction): Promise<void> {
+  const left = [...guests];
+  const refused: string[] = [];
+  const next = async (): Promise<void> => {
+    for (let guest = left.shift(); guest; guest = left.shift()) {
+      const name = nameOf(guest);
+      await startAction(guest, action).catch((error: unknown) => {
+        refused.push(`${name}: ${describeError(error, translate).text}`);
+      });
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, next));
+  const label = translate(actionLabels[action]);
+  if (refused.length === 0)
+    toast({ variant: 'info', title: translate('bulk.started', { action: label, count: guests.length }) });
+  else
+    toastError(
+      translate('bulk.failed', { action: label, count: refused.length }),
+      new Error(refused.join('\n')),
+    );
+}

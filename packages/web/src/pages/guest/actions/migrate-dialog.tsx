@@ -1,0 +1,195 @@
+import { lxcMigrate, lxcMigratePrecondition } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { qemuMigrate, qemuMigratePrecondition } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { useState } from 'react';
+import { nameOf } from '../../../api/guest-kinds.ts';
+import { useCall } from '../../../api/query.ts';
+import type { Guest } from '../../../api/rows.ts';
+import { follow } from '../../../api/run.ts';
+import { api } from '../../../api/session.ts';
+import { useStorages } from '../../../api/volumes.ts';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { SelectField } from '../../../forms/fields.tsx';
+import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { useFormat } from '../../../util/use-format.ts';
+
+/** '' keeps the name of each storage. */
+const sameStorage = '';
+
+interface Props {
+  readonly guest: Guest;
+  readonly onClose: () => void;
+}
+
+/** Moves a guest to another node, running or not; what it takes along is shown before. */
+export default function MigrateDialog(props: Props) {
+  return props.guest.type === 'lxc' ? <MigrateContainer {...props} /> : <MigrateVm {...props} />;
+}
+
+function MigrateVm({ guest, onClose }: Props) {
+  const t = useT();
+  const { node, vmid } = guest;
+  const { data } = useCall(qemuMigratePrecondition, { node, vmid }, { staleTime: 0 });
+  const disks = (data?.local_disks ?? []).filter((disk) => !disk.cdrom);
+  return (
+    <MigrateForm
+      guest={guest}
+      onClose={onClose}
+      content="images"
+      found={
+        data && {
+          nodes: data.allowed_nodes,
+          excluded: data.not_allowed_nodes,
+          companions: data['dependent-ha-resources'] ?? [],
+          disks,
+          bound: data.running
+            ? data.local_resources.filter((key) => !data['mapped-resource-info'][key]?.['live-migration'])
+            : [],
+          help: t(data.running ? 'migrate.online' : 'migrate.offline'),
+        }
+      }
+      move={(target, storage) =>
+        api.call(qemuMigrate, {
+          ...{ node, vmid, target },
+          ...(data?.running ? { online: true } : {}),
+          ...(disks.length > 0 ? { 'with-local-disks': true } : {}),
+          ...(storage === sameStorage ? {} : { targetstorage: storage }),
+        })
+      }
+    />
+  );
+}
+
+function MigrateContainer({ guest, onClose }: Props) {
+  const t = useT();
+  const { node, vmid } = guest;
+  const { data } = useCall(lxcMigratePrecondition, { node, vmid }, { staleTime: 0 });
+  return (
+    <MigrateForm
+      guest={guest}
+      onClose={onClose}
+      content="rootdir"
+      found={
+        data && {
+          nodes: data['allowed-nodes'],
+          excluded: data['not-allowed-nodes'],
+          companions: data['dependent-ha-resources'] ?? [],
+          disks: data.local_disks,
+          bound: data.local_resources,
+          help: t(data.running ? 'migrate.restart' : 'migrate.offlineContainer'),
+        }
+      }
+      move={(target, storage) =>
+        api.call(lxcMigrate, {
+          ...{ node, vmid, target },
+          ...(data?.running ? { restart: true } : {}),
+          ...(storage === sameStorage ? {} : { 'target-storage': storage }),
+        })
+      }
+    />
+  );
+}
+
+interface Found {
+  readonly nodes: readonly string[];
+  readonly excluded: Readonly<Record<string, Obstacles>>;
+  /** Guests under HA that move along. */
+  readonly companions: readonly string[];
+  readonly disks: readonly { readonly volid: string; readonly size?: number | undefined }[];
+  /** Devices or directories of the node that forbid the migration. */
+  readonly bound: readonly string[];
+  readonly help: string;
+}
+
+interface Obstacles {
+  readonly unavailable_storages?: readonly string[];
+  readonly unavailable_bridges?: readonly string[];
+  readonly missing_cpu_flags?: readonly string[];
+  readonly 'unavailable-resources'?: readonly string[];
+  readonly 'blocking-ha-resources'?: readonly { readonly sid: string }[];
+}
+
+function MigrateForm(
+  props: Props & {
+    readonly content: 'images' | 'rootdir';
+    readonly found: Found | undefined;
+    readonly move: (target: string, storage: string) => Promise<string>;
+  },
+) {
+  const { guest, onClose, content, found, move } = props;
+  const t = useT();
+  const format = useFormat();
+  const [chosen, setChosen] = useState<string>();
+  const [storage, setStorage] = useState(sameStorage);
+  const { nodes = [], bound = [], disks = [], companions = [], excluded = {} } = found ?? {};
+  const target = chosen ?? nodes[0] ?? '';
+  const { storages } = useStorages(target || guest.node, content);
+  return (
+    <FormDialog
+      title={t('migrate.title', { name: nameOf(guest) })}
+      submit={t('migrate.submit')}
+      ready={target !== '' && bound.length === 0}
+      onClose={onClose}
+      onSubmit={async () => follow(await move(target, storage))}
+    >
+      {found && nodes.length === 0 ? <Alert isInline variant="warning" title={t('migrate.noNode')} /> : null}
+      {bound.length > 0 ? (
+        <Alert isInline variant="warning" title={t('migrate.localResources', { keys: bound.join(', ') })} />
+      ) : null}
+      <SelectField
+        id="target"
+        label={t('clone.target')}
+        value={target}
+        onChange={setChosen}
+        choices={nodes.map((one) => ({ value: one, label: one }))}
+        help={found?.help}
+      />
+      {Object.entries(excluded).map(([node, obstacles]) => (
+        <ExcludedNode key={node} node={node} obstacles={obstacles} />
+      ))}
+      {companions.length > 0 ? (
+        <Alert isInline variant="info" title={t('migrate.companions', { guests: companions.join(', ') })} />
+      ) : null}
+      {disks.length > 0 ? (
+        <>
+          <Alert isInline variant="info" title={t('migrate.localDisks')}>
+            {disks.map(({ volid, size }) => (
+              <div key={volid}>
+                {volid} {size === undefined ? null : `(${format.bytes(size)})`}
+              </div>
+            ))}
+          </Alert>
+          <SelectField
+            id="target-storage"
+            label={t('clone.storage')}
+            value={storage}
+            onChange={setStorage}
+            choices={[
+              { value: sameStorage, label: t('migrate.keepStorage') },
+              ...storages.map((one) => ({ value: one.storage, label: one.storage })),
+            ]}
+          />
+        </>
+      ) : null}
+    </FormDialog>
+  );
+}
+
+function ExcludedNode({ node, obstacles }: { node: string; obstacles: Obstacles }) {
+  const t = useT();
+  const {
+    unavailable_storages: storages,
+    unavailable_bridges: bridges,
+    missing_cpu_flags: flags,
+    'unavailable-resources': devices,
+  } = obstacles;
+  const blocking = obstacles['blocking-ha-resources'] ?? [];
+  const reason = () => {
+    if (storages) return t('migrate.missingStorages', { node, storages: storages.join(', ') });
+    if (bridges) return t('migrate.missingBridges', { node, bridges: bridges.join(', ') });
+    if (devices) return t('migrate.missingDevices', { node, devices: devices.join(', ') });
+    if (flags) return t('migrate.missingCpuFlags', { node, flags: flags.join(', ') });
+    return t('migrate.blocked', { node, guests: blocking.map(({ sid }) => sid).join(', ') });
+  };
+  return <p className="ry-subtle">{reason()}</p>;
+}

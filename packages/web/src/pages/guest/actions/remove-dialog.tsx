@@ -1,0 +1,77 @@
+import { useState } from 'react';
+import { useNavigate } from 'react-router';
+import { kindOf, nameOf } from '../../../api/guest-kinds.ts';
+import { useGuestConfig } from '../../../api/hooks.ts';
+import { leaveGuest } from '../../../api/live.ts';
+import type { Guest } from '../../../api/rows.ts';
+import { api } from '../../../api/session.ts';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { CheckField, TextField } from '../../../forms/fields.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { volumesOf } from '../config/config-model.ts';
+
+/** Removing a guest: names each volume that goes, and wants its number (or name) typed. */
+export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; onClose: () => void }) {
+  const t = useT();
+  const navigate = useNavigate();
+  const { node, vmid } = guest;
+  const config = useGuestConfig(guest);
+  const [typed, setTyped] = useState('');
+  const [purge, setPurge] = useState(true);
+  const [unreferenced, setUnreferenced] = useState(false);
+  const volumes = config.data ? volumesOf(config.data) : [];
+  const confirmed =
+    typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
+
+  const remove = async () => {
+    const stay = leaveGuest(vmid);
+    try {
+      const also = { purge, 'destroy-unreferenced-disks': unreferenced };
+      const task = await api.call(kindOf(guest).destroy, { node, vmid, ...also });
+      navigate(`/node/${node}`);
+      return task;
+    } catch (error) {
+      stay();
+      throw error;
+    }
+  };
+  return (
+    <ConfirmDialog
+      disabled={!confirmed}
+      title={t('remove.title', { name: nameOf(guest) })}
+      confirm={t('guest.remove')}
+      onClose={onClose}
+      run={remove}
+    >
+      <Alert isInline variant="warning" title={t('remove.warning')}>
+        {volumes.length > 0 ? (
+          <ul className="ry-id-list">
+            {volumes.map((volume) => (
+              <li key={volume.key}>
+                <span className="ry-id">{volume.volid}</span> {volume.size ?? ''}
+              </li>
+            ))}
+          </ul>
+        ) : (
+          t('remove.noVolumes')
+        )}
+      </Alert>
+      <CheckField
+        id="purge"
+        label={t('remove.purge')}
+        help={t('remove.purgeHelp')}
+        value={purge}
+        onChange={setPurge}
+      />
+      <CheckField
+        id="unreferenced"
+        label={t('remove.unreferenced')}
+        help={t('remove.unreferencedHelp')}
+        value={unreferenced}
+        onChange={setUnreferenced}
+      />
+      <TextField id="confirm-vmid" label={t('remove.type', { vmid })} value={typed} onChange={setTyped} />
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,72 @@
+/**
+ * Which privilege the server wants for a key of a guest's configuration, so that nothing is offered that would be
+ * refused. The rule itself stands in the server (api/policy/qemu-permissions.ts and lxc-permissions.ts).
+ */
+import { canOnGuest, useCan } from '../../../api/privileges.ts';
+import type { Guest } from '../../../api/rows.ts';
+import { useSession } from '../../../api/session.ts';
+import type { DeviceGroup } from './config-model.ts';
+
+const rules: readonly (readonly [RegExp, string])[] = [
+  [/^(cores|sockets|cpu|cpulimit|cpuunits|vcpus|affinity|numa\d*)$/, 'VM.Config.CPU'],
+  [/^(memory|balloon|shares|swap)$/, 'VM.Config.Memory'],
+  [/^(net\d+|nameserver|searchdomain|hostname)$/, 'VM.Config.Network'],
+  [
+    /^((scsi|virtio|sata|ide|efidisk|tpmstate|unused|virtiofs|mp)\d+|rootfs|boot|vmstatestorage)$/,
+    'VM.Config.Disk',
+  ],
+  [/^(ci|cicustom|sshkeys|ipconfig)/, 'VM.Config.Cloudinit'],
+  [
+    /^(acpi|hotplug|kvm|machine|scsihw|smbios1|tablet|vga|watchdog|audio0|vmgenid|freeze|spice_enhancements|rng0|(serial|usb|hostpci)\d+)$/,
+    'VM.Config.HWType',
+  ],
+  [
+    /^(agent|bios|description|keyboard|localtime|name|onboot|ostype|protection|reboot|startdate|startup|tags|arch|console|tty|cmode|timezone|entrypoint|env|features)$/,
+    'VM.Config.Options',
+  ],
+];
+
+/** Undefined: only root@pam may set it. */
+export const privilegeOfKey = (key: string): string | undefined =>
+  rules.find(([pattern]) => pattern.test(key))?.[1];
+
+/** A first key of each kind of device, for those that are still to be added. */
+const keysOfGroups: Readonly<Partial<Record<DeviceGroup, string>>> = {
+  disk: 'scsi0',
+  cloudinit: 'scsi0',
+  efidisk: 'efidisk0',
+  tpm: 'tpmstate0',
+  network: 'net0',
+  netDevice: 'net0',
+  usb: 'usb0',
+  pci: 'hostpci0',
+  directory: 'virtiofs0',
+  serial: 'serial0',
+  audio: 'audio0',
+  rng: 'rng0',
+  watchdog: 'watchdog',
+  numanode: 'numa0',
+  mountpoint: 'mp0',
+};
+
+/** Options of VMs that also change what the node does. */
+const ofNode: ReadonlySet<string> = new Set(['startup', 'affinity']);
+
+export interface MayEdit {
+  readonly key: (key: string) => boolean;
+  readonly group: (group: DeviceGroup) => boolean;
+}
+
+/** What of a guest's configuration the user may change. */
+export function useMayEdit(guest: Guest): MayEdit {
+  const can = useCan();
+  const isRoot = useSession()?.username === 'root@pam';
+  const has = (privilege: string | undefined) =>
+    isRoot || (privilege !== undefined && canOnGuest(can, guest, privilege));
+  return {
+    key: (key) =>
+      has(privilegeOfKey(key)) && (guest.type !== 'qemu' || !ofNode.has(key) || can('/', 'Sys.Modify')),
+    group: (group) =>
+      group === 'cdrom' ? has('VM.Config.CDROM') : has(privilegeOfKey(keysOfGroups[group] ?? group)),
+  };
+}

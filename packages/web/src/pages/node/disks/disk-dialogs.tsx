@@ -1,0 +1,169 @@
+/** Wiping a disk, and making storages of empty ones. A disk is confirmed by its serial number, or by its name without one. */
+
+import {
+  disksDirectoryCreate,
+  disksInitGpt,
+  disksLvmCreate,
+  disksThinCreate,
+  disksWipe,
+  disksZfsCreate,
+} from '@ryokan/api/methods/storage/disks.ts';
+import { useState } from 'react';
+import { api } from '../../../api/session.ts';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { isStorageName, storageNameHelp } from '../../../forms/storage-name.ts';
+import { useT } from '../../../i18n/index.ts';
+import { useFormat } from '../../../util/use-format.ts';
+import {
+  levelsFor,
+  type RaidLevel,
+  type StorageKind,
+  spareDisks,
+  storageKinds,
+  usableSpace,
+} from './disk-layout.ts';
+import type { Disk } from './disks.tsx';
+
+const nameOf = ({ devpath, model, serial }: Disk): string =>
+  [devpath, model, serial].filter(Boolean).join(', ');
+const proofOf = ({ devpath, serial }: Disk): string => serial ?? devpath;
+
+interface Props {
+  readonly node: string;
+  readonly disk: Disk;
+  readonly onClose: () => void;
+}
+
+/** Empties a disk, or gives it a new partition table. */
+export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what: 'wipe' | 'gpt' }) {
+  const t = useT();
+  const [typed, setTyped] = useState('');
+  const wipes = what === 'wipe';
+  return (
+    <ConfirmDialog
+      title={t(wipes ? 'disks.wipeTitle' : 'disks.initTitle', { disk: disk.devpath })}
+      confirm={t(wipes ? 'disks.wipe' : 'disks.initialize')}
+      disabled={typed.trim() !== proofOf(disk)}
+      onClose={onClose}
+      run={() => api.call(wipes ? disksWipe : disksInitGpt, { node, disk: disk.devpath })}
+    >
+      <Alert isInline variant="warning" title={t('disks.lost')}>
+        {nameOf(disk)}
+      </Alert>
+      <TextField
+        id="disk-confirm"
+        label={t('disks.confirm', { name: proofOf(disk) })}
+        mono
+        value={typed}
+        onChange={setTyped}
+      />
+    </ConfirmDialog>
+  );
+}
+
+export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly disks: readonly Disk[] }) {
+  const t = useT();
+  const format = useFormat();
+  const [kind, setKind] = useState<StorageKind>('lvmthin');
+  const [name, setName] = useState('');
+  const [more, setMore] = useState<readonly string[]>([]);
+  const [level, setLevel] = useState<RaidLevel>('single');
+  const [typed, setTyped] = useState('');
+  const free = disks.filter((one) => one.used === undefined && one.devpath !== disk.devpath);
+  const chosen = [disk, ...free.filter((one) => more.includes(one.devpath))];
+  const levels = levelsFor(chosen.length);
+  const raidlevel = levels.includes(level) ? level : (levels[0] ?? 'single');
+  const labels: Readonly<Record<StorageKind, string>> = {
+    ...{ lvmthin: 'LVM-thin', zfs: 'ZFS', directory: t('disks.directory'), lvm: 'LVM' },
+  };
+  const levelText = (one: RaidLevel, disks: number) =>
+    disks === 0
+      ? t('disks.raidNone')
+      : disks === 1
+        ? t('disks.raidOne', { level: one })
+        : t('disks.raidMany', { level: one, disks });
+  const usable = usableSpace(
+    kind,
+    raidlevel,
+    (kind === 'zfs' ? chosen : [disk]).map(({ size }) => size),
+  );
+  const create = () => {
+    const common = { node, name, add_storage: true };
+    const device = disk.devpath;
+    if (kind === 'lvmthin') return api.call(disksThinCreate, { ...common, device });
+    if (kind === 'lvm') return api.call(disksLvmCreate, { ...common, device });
+    if (kind === 'directory') return api.call(disksDirectoryCreate, { ...common, device });
+    const devices = chosen.map((one) => one.devpath).join(',');
+    return api.call(disksZfsCreate, { ...common, devices, raidlevel });
+  };
+  const toggle = (path: string, on: boolean) =>
+    setMore(on ? [...more, path] : more.filter((one) => one !== path));
+  return (
+    <ConfirmDialog
+      title={t('disks.createTitle', { disk: disk.devpath })}
+      confirm={t('disks.create')}
+      disabled={typed.trim() !== proofOf(disk) || !isStorageName(name)}
+      onClose={onClose}
+      run={create}
+    >
+      <SelectField
+        id="disk-kind"
+        label={t('disks.kind')}
+        help={t('disks.kindHelp')}
+        value={kind}
+        onChange={(value) => setKind(storageKinds.find((one) => one === value) ?? 'lvmthin')}
+        choices={storageKinds.map((one) => ({ value: one, label: labels[one] }))}
+      />
+      <TextField
+        id="disk-storage"
+        label={t('column.name')}
+        required
+        mono
+        value={name}
+        onChange={setName}
+        {...storageNameHelp(name, t)}
+      />
+      {kind === 'zfs' && free.length > 0 ? (
+        <fieldset className="ry-form-rows">
+          <legend className="ry-small-heading">{t('disks.more')}</legend>
+          {free.map((one) => (
+            <CheckField
+              key={one.devpath}
+              id={`disk-${one.devpath}`}
+              label={`${nameOf(one)} (${format.bytes(one.size)})`}
+              value={more.includes(one.devpath)}
+              onChange={(on) => toggle(one.devpath, on)}
+            />
+          ))}
+        </fieldset>
+      ) : null}
+      {kind === 'zfs' ? (
+        <SelectField
+          id="disk-raid"
+          label={t('disks.raid')}
+          value={raidlevel}
+          onChange={(value) => setLevel(levels.find((one) => one === value) ?? 'single')}
+          choices={levels.map((one) => ({
+            value: one,
+            label: levelText(one, spareDisks(one, chosen.length)),
+          }))}
+        />
+      ) : null}
+      <p>{t('disks.usable', { size: format.bytes(usable) })}</p>
+      <Alert isInline variant="warning" title={t('disks.lost')}>
+        {(kind === 'zfs' ? chosen : [disk]).map((one) => (
+          <div key={one.devpath}>{nameOf(one)}</div>
+        ))}
+      </Alert>
+      <TextField
+        id="disk-confirm"
+        label={t('disks.confirm', { name: proofOf(disk) })}
+        mono
+        value={typed}
+        onChange={setTyped}
+      />
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,19 @@
+import { useT } from '../../../i18n/index.ts';
+import { Sections } from '../../datacenter/section.tsx';
+import type { NodeTabProps } from '../node-page.tsx';
+import NodeDisks from './disks.tsx';
+import { Pools } from './pools.tsx';
+
+/** The disks of a node, and what was made of them. */
+export default function DisksPage({ node }: NodeTabProps) {
+  const t = useT();
+  return (
+    <Sections
+      label={t('tab.disks')}
+      sections={[
+        { key: 'disks', title: t('tab.disks'), content: <NodeDisks node={node} /> },
+        { key: 'pools', title: t('disks.pools'), content: <Pools node={node} /> },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,197 @@
+import { Button } from '@patternfly/react-core';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import { disksList } from '@ryokan/api/methods/storage/disks.ts';
+import { useEffect, useState } from 'react';
+import { onTaskEnd } from '../../../api/live.ts';
+import { useCall } from '../../../api/query.ts';
+import { may } from '../../../api/session.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
+import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
+import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
+import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
+import { useFormat } from '../../../util/use-format.ts';
+import type { NodeTabProps } from '../node-page.tsx';
+import { ClearDisk, CreateOnDisk } from './disk-dialogs.tsx';
+import { SmartDialog } from './smart-dialog.tsx';
+
+export type Disk = ResultOf<typeof disksList>[number];
+
+/** Tasks after which the disks look different. */
+const changing = /^(disk|wipe|dir(create|remove)|lvm|zfs)/;
+
+interface Open {
+  readonly what: 'wipe' | 'gpt' | 'create' | 'smart';
+  readonly disk: Disk;
+}
+
+export default function NodeDisks({ node }: NodeTabProps) {
+  const t = useT();
+  const format = useFormat();
+  const [partitions, setPartitions] = useState(false);
+  const [open, setOpen] = useState<Open>();
+  const { data, error, refetch } = useCall(disksList, { node, 'include-partitions': partitions });
+  useEffect(
+    () => onTaskEnd((task) => void (task.node === node && changing.test(task.type) && refetch())),
+    [node, refetch],
+  );
+  if (error && !data)
+    return (
+      <div className="ry-summary">
+        <ErrorNotice error={error} onRetry={refetch} />
+      </div>
+    );
+  if (!data) return <Loading />;
+  const columns: Column<Disk>[] = [
+    {
+      key: 'devpath',
+      title: t('disks.device'),
+      sort: (one) => one.devpath,
+      render: (one) => <span className="ry-id">{one.devpath}</span>,
+    },
+    {
+      key: 'type',
+      title: t('disks.kind'),
+      width: '6rem',
+      wide: true,
+      sort: (one) => one.type,
+      render: (one) => one.type,
+    },
+    {
+      key: 'usage',
+      title: t('disks.usage'),
+      sort: (one) => one.used,
+      render: (one) => (one.used ? usageText(t, one) : <Badge tone="good">{t('disks.unused')}</Badge>),
+    },
+    {
+      key: 'size',
+      title: t('disks.size'),
+      width: 'min(7rem, 20vw)',
+      numeric: true,
+      sort: (one) => one.size,
+      render: (one) => format.bytes(one.size),
+    },
+    {
+      key: 'model',
+      title: t('disks.model'),
+      wide: true,
+      sort: (one) => one.model,
+      render: (one) => one.model ?? '',
+    },
+    {
+      key: 'serial',
+      title: t('disks.serial'),
+      wide: true,
+      render: (one) => <span className="ry-id">{one.serial ?? ''}</span>,
+    },
+    {
+      key: 'health',
+      title: t('disks.health'),
+      width: '8rem',
+      wide: true,
+      sort: (one) => one.health,
+      render: (one) => <Health disk={one} />,
+    },
+    {
+      key: 'wearout',
+      title: t('disks.wear'),
+      numeric: true,
+      wide: true,
+      sort: (one) => (typeof one.wearout === 'number' ? one.wearout : undefined),
+      render: (one) => (typeof one.wearout === 'number' ? format.percent(one.wearout / 100) : ''),
+    },
+  ];
+  const mayChange = may('nodes', 'Sys.Modify');
+  return (
+    <>
+      <DataTable<Disk>
+        label={t('tab.disks')}
+        rows={data}
+        rowKey={(one) => one.devpath}
+        initialSort={{ key: 'devpath' }}
+        empty={<Empty title={t('disks.none')} />}
+        columns={columns}
+        actions={
+          <Button
+            variant="secondary"
+            size="sm"
+            aria-pressed={partitions}
+            onClick={() => setPartitions(!partitions)}
+          >
+            {t('disks.partitions')}
+          </Button>
+        }
+        menu={{
+          nameOf: (one) => one.devpath,
+          entries: (one) => [
+            {
+              key: 'smart',
+              label: t('disks.smart'),
+              reason: one.health === undefined ? t('disks.noSmart') : undefined,
+              onClick: () => setOpen({ what: 'smart', disk: one }),
+            },
+            ...(mayChange ? entriesOf(t, one, setOpen) : []),
+          ],
+        }}
+      />
+      {open?.what === 'wipe' || open?.what === 'gpt' ? (
+        <ClearDisk node={node} disk={open.disk} what={open.what} onClose={() => setOpen(undefined)} />
+      ) : null}
+      {open?.what === 'smart' ? (
+        <SmartDialog node={node} disk={open.disk} onClose={() => setOpen(undefined)} />
+      ) : null}
+      {open?.what === 'create' ? (
+        <CreateOnDisk node={node} disk={open.disk} disks={data} onClose={() => setOpen(undefined)} />
+      ) : null}
+    </>
+  );
+}
+
+const uses: Readonly<Record<string, PlainKey>> = {
+  mounted: 'disks.mounted',
+  partitions: 'disks.partitioned',
+};
+
+/** What uses a disk: `Mounted: /srv`, `LVM: volume group pve`. */
+function usageText(t: Translate, { used = '', usage }: Disk): string {
+  const known = uses[used];
+  const by = usage
+    ?.replaceAll(/\bvolume group (\S+)/g, (_, name: string) => t('disks.volumeGroup', { name }))
+    .replaceAll(/\bZFS pool (\S+)/g, (_, name: string) => t('disks.pool', { name }));
+  return [known ? t(known) : used, by].filter(Boolean).join(': ');
+}
+
+function Health({ disk: { health } }: { disk: Disk }) {
+  if (!health || health === 'UNKNOWN') return null;
+  return <Badge tone={health === 'FAILED' ? 'bad' : 'good'}>{health}</Badge>;
+}
+
+/** What something uses cannot be touched; what was left behind has to be wiped first. */
+function entriesOf(t: Translate, disk: Disk, onOpen: (open: Open) => void): MenuEntry[] {
+  const usage = disk.used === undefined ? undefined : usageText(t, disk);
+  const busy = disk.usage === undefined || usage === undefined ? undefined : t('disks.inUse', { usage });
+  const taken = busy ?? (usage === undefined ? undefined : t('disks.wipeFirst', { usage }));
+  return [
+    {
+      key: 'create',
+      label: t('disks.create'),
+      reason: taken,
+      onClick: () => onOpen({ what: 'create', disk }),
+    },
+    {
+      key: 'gpt',
+      label: t('disks.initgpt'),
+      reason: taken,
+      onClick: () => onOpen({ what: 'gpt', disk }),
+    },
+    {
+      key: 'wipe',
+      label: t('disks.wipe'),
+      danger: true,
+      reason: busy,
+      onClick: () => onOpen({ what: 'wipe', disk }),
+    },
+  ];
+}

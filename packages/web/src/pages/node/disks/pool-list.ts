@@ -1,0 +1,105 @@
+/** What was made of the disks of a node, in one list: ZFS pools, thin pools, volume groups, directories. */
+import { ApiError } from '@ryokan/api/client.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import {
+  disksDirectoryList,
+  disksDirectoryRemove,
+  disksLvmList,
+  disksLvmRemove,
+  disksThinList,
+  disksThinRemove,
+  disksZfsList,
+  disksZfsRemove,
+} from '@ryokan/api/methods/storage/disks.ts';
+import { useCall } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import type { Tone } from '../../../components/badge.tsx';
+import type { StorageKind } from './disk-layout.ts';
+
+export interface DiskPool {
+  readonly kind: StorageKind;
+  readonly name: string;
+  /** The volume group of a thin pool. */
+  readonly group?: string;
+  /** Bytes; not known of directories. */
+  readonly size?: number;
+  readonly used?: number;
+  readonly health?: string;
+  /** Disks, or where it is mounted. */
+  readonly place: string;
+  /** Volumes in a volume group: it cannot be removed with them. */
+  readonly volumes?: number;
+}
+
+/** ZFS's own words: what works, works with less redundancy than it should, and does not. */
+export const healthTone = (health: string): Tone =>
+  health === 'ONLINE' ? 'good' : health === 'DEGRADED' ? 'warn' : 'bad';
+
+export const poolKey = ({ kind, group, name }: DiskPool): string => [kind, group, name].join('/');
+
+type Groups = ResultOf<typeof disksLvmList>['children'];
+
+const disksOf = (groups: Groups, name: string): string =>
+  (groups.find((one) => one.name === name)?.children ?? []).map((disk) => disk.name).join(', ');
+
+export function poolsOf(lists: {
+  readonly zfs?: ResultOf<typeof disksZfsList> | undefined;
+  readonly thin?: ResultOf<typeof disksThinList> | undefined;
+  readonly groups?: Groups | undefined;
+  readonly directories?: ResultOf<typeof disksDirectoryList> | undefined;
+}): DiskPool[] {
+  const { zfs = [], thin = [], groups = [], directories = [] } = lists;
+  return [
+    ...zfs.map(({ name, size, alloc, health }) => ({
+      ...{ kind: 'zfs' as const, name, size, used: alloc, health, place: '' },
+    })),
+    ...thin.map(({ lv, vg, lv_size: size, used }) => ({
+      ...{ kind: 'lvmthin' as const, name: lv, group: vg, size, used, place: disksOf(groups, vg) },
+    })),
+    ...groups.map(({ name, size, free, lvcount = 0 }) => ({
+      ...{ kind: 'lvm' as const, name, size, used: size - free, volumes: lvcount },
+      place: disksOf(groups, name),
+    })),
+    ...directories.map(({ path, device }) => ({
+      ...{
+        kind: 'directory' as const,
+        name: path.slice(path.lastIndexOf('/') + 1),
+        place: `${path} (${device})`,
+      },
+    })),
+  ];
+}
+
+export function usePools(node: string) {
+  const zfs = useCall(disksZfsList, { node });
+  const thin = useCall(disksThinList, { node });
+  const lvm = useCall(disksLvmList, { node });
+  const directories = useCall(disksDirectoryList, { node });
+  const all = [zfs, thin, lvm, directories];
+  // A node without the programs of LVM or ZFS has nothing of theirs.
+  const failed = all.find(({ error }) => error && !(error instanceof ApiError && error.code === 'state'));
+  return {
+    pools: poolsOf({
+      ...{ zfs: zfs.data, thin: thin.data, groups: lvm.data?.children, directories: directories.data },
+    }),
+    loaded: all.every(({ isPending }) => !isPending),
+    error: failed?.error,
+    refetch: () => {
+      for (const one of all) void one.refetch();
+    },
+  };
+}
+
+export interface Cleanup {
+  readonly 'cleanup-config': boolean;
+  readonly 'cleanup-disks': boolean;
+}
+
+export function removePool(node: string, pool: DiskPool, cleanup: Cleanup): Promise<string> {
+  const { kind, name, group = '' } = pool;
+  const params = { node, name, ...cleanup };
+  if (kind === 'zfs') return api.call(disksZfsRemove, params);
+  if (kind === 'lvm') return api.call(disksLvmRemove, params);
+  if (kind === 'directory') return api.call(disksDirectoryRemove, params);
+  return api.call(disksThinRemove, { ...params, 'volume-group': group });
+}

@@ -1,0 +1,137 @@
+import { Button } from '@patternfly/react-core';
+import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import { poolCreate, poolDelete, poolList } from '@ryokan/api/methods/access/pools.ts';
+import { useState } from 'react';
+import { invalidate, useCall } from '../../api/query.ts';
+import { api } from '../../api/session.ts';
+import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
+import { Empty } from '../../components/feedback/empty.tsx';
+import { Loaded } from '../../components/feedback/loaded.tsx';
+import { DataTable } from '../../components/tables/data-table.tsx';
+import type { MenuEntry } from '../../components/tables/row-menu.tsx';
+import { TextField } from '../../forms/fields.tsx';
+import { FormDialog } from '../../forms/form-dialog.tsx';
+import { useT } from '../../i18n/index.ts';
+import ObjectPermissions from './object-permissions.tsx';
+import { PoolMembers } from './pool-members.tsx';
+
+type Pool = ResultOf<typeof poolList>[number];
+type Open =
+  | { readonly kind: 'members' | 'permissions' | 'remove'; readonly pool: string }
+  | { readonly kind: 'add' };
+
+export default function Pools() {
+  const t = useT();
+  const answer = useCall(poolList, {});
+  const [open, setOpen] = useState<Open>();
+  const entries = ({ poolid: pool }: Pool): MenuEntry[] => [
+    { key: 'members', label: t('access.members'), onClick: () => setOpen({ kind: 'members', pool }) },
+    {
+      key: 'permissions',
+      label: t('tab.permissions'),
+      onClick: () => setOpen({ kind: 'permissions', pool }),
+    },
+    {
+      key: 'remove',
+      label: t('action.remove'),
+      danger: true,
+      onClick: () => setOpen({ kind: 'remove', pool }),
+    },
+  ];
+  return (
+    <>
+      <Loaded answer={answer}>
+        {(pools) => (
+          <DataTable<Pool>
+            label={t('rights.pools')}
+            rows={pools}
+            rowKey={(pool) => pool.poolid}
+            filterBy={(pool) => [pool.poolid, pool.comment]}
+            initialSort={{ key: 'poolid' }}
+            columns={[
+              {
+                key: 'poolid',
+                title: t('rights.pool'),
+                sort: (pool) => pool.poolid,
+                render: (pool) => <span className="ry-id">{pool.poolid}</span>,
+              },
+              {
+                key: 'comment',
+                title: t('access.comment'),
+                wide: true,
+                render: (pool) => pool.comment ?? '',
+              },
+            ]}
+            menu={{ nameOf: ({ poolid }) => poolid, entries }}
+            empty={<Empty title={t('rights.poolsNone')}>{t('rights.poolsNoneBody')}</Empty>}
+            actions={
+              <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
+                {t('rights.poolAdd')}
+              </Button>
+            }
+          />
+        )}
+      </Loaded>
+      {open ? <PoolDialog open={open} onClose={() => setOpen(undefined)} /> : null}
+    </>
+  );
+}
+
+function PoolDialog({ open, onClose }: { open: Open; onClose: () => void }) {
+  const t = useT();
+  if (open.kind === 'add') return <AddPool onClose={onClose} />;
+  const { pool } = open;
+  if (open.kind === 'members') return <PoolMembers pool={pool} onClose={onClose} />;
+  if (open.kind === 'remove') {
+    return (
+      <ConfirmDialog
+        title={t('access.removeTitle', { name: pool })}
+        confirm={t('action.remove')}
+        onClose={onClose}
+        run={async () => {
+          await api.call(poolDelete, { poolid: pool });
+          await invalidate(poolList);
+        }}
+      >
+        <p>{t('rights.poolRemoveBody')}</p>
+      </ConfirmDialog>
+    );
+  }
+  return (
+    <Dialog size="large" title={t('rights.poolPermissions', { pool })} onClose={onClose}>
+      <ObjectPermissions path={`/pool/${pool}`} />
+    </Dialog>
+  );
+}
+
+function AddPool({ onClose }: { onClose: () => void }) {
+  const t = useT();
+  const [poolid, setPoolid] = useState('');
+  const [comment, setComment] = useState('');
+  return (
+    <FormDialog
+      title={t('rights.poolAdd')}
+      submit={t('access.add')}
+      ready={poolid.trim() !== ''}
+      onClose={onClose}
+      onSubmit={async () => {
+        const text = comment.trim();
+        await api.call(poolCreate, { poolid: poolid.trim(), ...(text ? { comment: text } : {}) });
+        await invalidate(poolList);
+      }}
+    >
+      <TextField
+        id="pool-id"
+        label={t('rights.pool')}
+        help={t('rights.poolHelp')}
+        required
+        mono
+        value={poolid}
+        onChange={setPoolid}
+      />
+      <TextField id="pool-comment" label={t('access.comment')} value={comment} onChange={setComment} />
+    </FormDialog>
+  );
+}

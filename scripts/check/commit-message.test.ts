@@ -1,0 +1,66 @@
+/** The hook scripts/git-hooks/commit-msg, run as git runs it. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { inProject } from '@ryokan/admin/terminal.ts';
+import { afterAll, expect, it } from 'vitest';
+
+const folder = mkdtempSync(join(tmpdir(), 'commit-message-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** What the hook says about a message; empty when it accepts it. */
+function refusal(message: string): string {
+  const file = join(folder, 'COMMIT_EDITMSG');
+  writeFileSync(file, message);
+  const { status, stderr } = spawnSync(inProject('scripts/git-hooks/commit-msg'), [file], {
+    encoding: 'utf8',
+  });
+  expect(status).toBe(stderr === '' ? 0 : 1);
+  return stderr;
+}
+
+const longest = 'x'.repeat(72);
+const body = 'The reason for it.';
+
+it.each([
+  `${longest}\n\n${body}\n`,
+  `${'é'.repeat(72)}\n\n${body}\n`,
+  `\n# A comment\n${longest}\n\n${body}\n# ${longest} and more\n`,
+  `fixup! ${longest}\n`,
+  "Merge branch 'main'\n",
+])('accepts %j', (message) => {
+  expect(refusal(message)).toBe('');
+});
+
+it.each([
+  [`${longest}x\n\n${body}\n`, 'the subject has 73 characters'],
+  [`Rename it\n${body}\n`, 'the line after the subject must be empty'],
+  ['Rename it\n', 'the body is missing'],
+  ['Rename it\n\nSigned-off-by: A <a@example.org>\n', 'the body is missing'],
+  [
+    `Rename it\n\n# ------------------------ >8 ------------------------\ndiff --git a b\n`,
+    'the body is missing',
+  ],
+])('refuses %j', (message, reason) => {
+  expect(refusal(message)).toContain(reason);
+});
+
+it('is switched on by the command in docs/contributing.md', () => {
+  const git = (...args: string[]) =>
+    execFileSync('git', ['-C', folder, ...args], { encoding: 'utf8', stdio: 'pipe' });
+  git('init', '--quiet');
+  git('config', 'core.hooksPath', inProject('scripts/git-hooks'));
+  const commit = [
+    '-c',
+    'user.name=a',
+    '-c',
+    'user.email=a@example.org',
+    'commit',
+    '--allow-empty',
+    '--quiet',
+  ];
+  expect(() => git(...commit, '-m', longest)).toThrow(/the body is missing/);
+  git(...commit, '-m', longest, '-m', body);
+  expect(git('log', '--format=%s')).toBe(`${longest}\n`);
+});

@@ -1,0 +1,95 @@
+/** Texts for people against docs/glossary.md: words that its tables name under *Avoid*, in both languages. */
+import { readFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
+import { allMethods } from '@ryokan/api/method.ts';
+import { filesBelow } from '../build/build.ts';
+import { messagesInSource } from './messages.ts';
+
+export interface Glossary {
+  readonly en: readonly RegExp[];
+  readonly ja: readonly RegExp[];
+  /** Terms that contain a word to avoid and are right all the same. */
+  readonly terms: readonly string[];
+}
+
+/** A text with the place where it is found. */
+export type Found = readonly [place: string, text: string];
+
+const isEnglish = (word: string) => /^[\x20-\x7e]+$/.test(word);
+const escaped = (word: string) => word.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&');
+
+/** Rows are `| English | Japanese | Avoid |`, terms split by commas, words to avoid in code style. */
+export function readGlossary(markdown: string): Glossary {
+  const rows = markdown
+    .split('\n')
+    .filter((line) => line.startsWith('|'))
+    .map((line) => line.split('|').map((cell) => cell.trim()));
+  const avoided = rows.flatMap((cells) =>
+    [...(cells.at(-2) ?? '').matchAll(/`([^`]+)`/g)].map(([, word = '']) => word),
+  );
+  const en = avoided.filter(isEnglish).map((word) => new RegExp(`\\b${escaped(word)}\\b`, 'i'));
+  const ja = avoided.filter((word) => !isEnglish(word)).map((word) => new RegExp(escaped(word)));
+  const terms = rows
+    .flatMap((cells) => cells.slice(1, -2).flatMap((cell) => cell.split(', ')))
+    .filter((term) => [...en, ...ja].some((one) => one.test(term)));
+  return { en, ja, terms };
+}
+
+export function deviations(
+  { en, ja, terms }: Glossary,
+  language: 'en' | 'ja',
+  texts: readonly Found[],
+): string[] {
+  return texts.flatMap(([place, text]) => {
+    const rest = terms.reduce((left, term) => left.replaceAll(term, ''), text);
+    return { en, ja }[language]
+      .filter((one) => one.test(rest))
+      .map((one) => `${place}: avoid '${one.source.replaceAll('\\b', '')}': ${text.trim()}`);
+  });
+}
+
+/** Undefined when all texts use the glossary's terms. */
+export async function strayTerms(): Promise<string | undefined> {
+  const glossary = readGlossary(readFileSync(inProject('docs/glossary.md'), 'utf8'));
+  const found = [
+    ...deviations(glossary, 'en', [...dictionaries('en'), ...messages(), ...descriptions(), ...manual('en')]),
+    ...deviations(glossary, 'ja', [...dictionaries('ja'), ...manual('ja')]),
+  ];
+  return found.length === 0 ? undefined : found.join('\n');
+}
+
+const messages = (): Found[] => messagesInSource().map(({ id, text }) => [id, text]);
+
+/** Of methods, their parameters and results. */
+const descriptions = (): Found[] =>
+  allMethods().flatMap(({ id, description, params, returns }) => [
+    [id, description],
+    ...described(id, params),
+    ...described(id, returns),
+  ]);
+
+/** Every `description` in a schema. */
+function described(place: string, schema: unknown): Found[] {
+  if (typeof schema !== 'object' || schema === null) return [];
+  return Object.entries(schema).flatMap(([key, value]): Found[] =>
+    key === 'description' && typeof value === 'string' ? [[place, value]] : described(place, value),
+  );
+}
+
+/** Texts of the Web UI, in Japanese those of messages too: their lines without keys. */
+const dictionaries = (language: 'en' | 'ja'): Found[] =>
+  filesBelow(inProject('packages/web/src/i18n', language), { tests: false }).flatMap((path) =>
+    linesOf(path, /^\s*'[\w.-]+':/gm),
+  );
+
+/** The manual without commands, which keep the words of their programs. */
+const manual = (language: 'en' | 'ja'): Found[] =>
+  filesBelow(inProject('docs/guide'), { tests: false })
+    .filter((path) => path.endsWith('.md') && path.endsWith('.ja.md') === (language === 'ja'))
+    .flatMap((path) => linesOf(path, /`[^`\n]*`/g));
+
+function linesOf(path: string, ignored: RegExp): Found[] {
+  const lines = readFileSync(path, 'utf8').replaceAll(ignored, '').split('\n');
+  return lines.map((line, index) => [`${relative(projectRoot, path)}:${index + 1}`, line]);
+}

@@ -1,0 +1,78 @@
+import { readFileSync } from 'node:fs';
+import { downOptions } from '@ryokan/admin/commands/down.ts';
+import { statusOptions } from '@ryokan/admin/commands/status.ts';
+import { upOptions } from '@ryokan/admin/commands/up.ts';
+import { inProject } from '@ryokan/admin/terminal.ts';
+import type { Method } from '@ryokan/api/method.ts';
+import { type TProperties, Type } from '@ryokan/api/schema/types.ts';
+import { describe, expect, test } from 'vitest';
+import { breakingChanges } from './changes.ts';
+import { corrections } from './corrections.ts';
+import { currentInterface } from './current.ts';
+import { type Command, type InterfacePicture, pictureOf } from './picture.ts';
+
+const old = JSON.parse(
+  readFileSync(inProject('scripts', 'data', 'interface-01b17fb.json'), 'utf8'),
+) as InterfacePicture;
+
+test('what was written for release 01b17fb keeps working', () => {
+  expect(breakingChanges(old, currentInterface()).filter((line) => !(line in corrections))).toEqual([]);
+});
+
+test.each([
+  [
+    upOptions,
+    ['--data', 'D', '--listen', 'A', '--port', '1', '--node', 'N', '--detach', '--with-nat-bridge'],
+  ],
+  [downOptions, ['--data', 'D', '--guests', '--timeout', '5']],
+  [statusOptions, ['--data', 'D', '--output-format', 'json']],
+])('./ryokan takes the options of that release (%#)', (options, args) => {
+  const given = args.filter((word) => word.startsWith('--')).map((word) => word.slice(2));
+  expect(Object.keys(options(args)).sort()).toEqual(given.sort());
+});
+
+describe('a change that breaks a program is found', () => {
+  const method = (params: TProperties, returns: TProperties = {}): Method => ({
+    ...{ id: 'x', verb: 'PUT', path: '/x', description: '', permission: { user: 'all' } },
+    ...{ params: Type.Object(params), returns: Type.Object(returns) },
+  });
+  const changes = (before: TProperties, after: TProperties) =>
+    breakingChanges(pictureOf([method(before)], []), pictureOf([method(after)], []));
+  const { Integer, Optional, String: Text } = Type;
+
+  test.each<[TProperties, TProperties, string[]]>([
+    [{ a: Optional(Text()) }, { a: Text() }, ['a is required now']],
+    [{ a: Optional(Text()) }, {}, ['a is gone']],
+    [{}, { a: Text() }, ['a is required now']],
+    [{ a: Text() }, { a: Integer() }, ['a is integer now']],
+    [{ a: Integer({ maximum: 9 }) }, { a: Integer({ maximum: 8 }) }, ['a has the maximum 8 now']],
+    [{ a: Integer() }, { a: Integer({ minimum: 1 }) }, ['a has the minimum 1 now']],
+    [{ a: Text({ enum: ['x', 'y'] }) }, { a: Text({ enum: ['x', 'z'] }) }, ['a does not take y any more']],
+    [{ a: Text() }, { a: Text({ format: 'pve-node' }) }, ['a has the format pve-node now']],
+    [{ a: Text({ default: 'x' }) }, { a: Text({ default: 'y' }) }, ['a has the default "y" now, not "x"']],
+    [{ a: Integer({ minimum: 2 }) }, { a: Integer({ minimum: 1 }), b: Optional(Text()) }, []],
+  ])('%#', (before, after, found) => {
+    expect(changes(before, after)).toEqual(found.map((line) => `PUT /x: ${line}`));
+  });
+
+  test('in a result, an operation, a command', () => {
+    const command = (words: string, options: Command['spec']['params'], aliases: string[] = []): Command => ({
+      spec: { words, args: [], params: options, required: [] },
+      aliases,
+    });
+    const before = pictureOf(
+      [method({}, { size: Integer() })],
+      [command('qm old', {}), command('qm set', { on: { type: 'boolean' } }), command('qm gone', {})],
+    );
+    const after = pictureOf(
+      [method({}, { size: Text() })],
+      [command('qm new', {}, ['old']), command('qm set', { on: { type: 'string' } })],
+    );
+    expect(breakingChanges(before, after)).toEqual([
+      'PUT /x: result.size is string now, not integer',
+      'qm set: --on is string now',
+      'qm gone is gone',
+    ]);
+    expect(breakingChanges(before, { ...after, operations: {} })).toContain('PUT /x is gone');
+  });
+});

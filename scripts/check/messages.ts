@@ -1,0 +1,100 @@
+/** Messages with an ID (packages/api/src/text.ts) against their Japanese texts in the Web UI. */
+import { readFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
+import { messages as english } from '../../packages/web/src/i18n/en/messages.ts';
+import { messages as japanese } from '../../packages/web/src/i18n/ja/messages.ts';
+import { filesBelow } from '../build/build.ts';
+
+export interface Found {
+  readonly id: string;
+  /** The English text with `{0}`, `{1}`, … for its values. */
+  readonly text: string;
+  /** The code of the values. */
+  readonly values: readonly string[];
+  readonly path: string;
+}
+
+/** All messages of the product. */
+export const messagesInSource = (): Found[] =>
+  filesBelow(inProject('packages'), { tests: false })
+    .filter(
+      (path) => /\.tsx?$/.test(path) && !path.includes('/node_modules/') && !path.endsWith('api/src/text.ts'),
+    )
+    .flatMap((path) => messagesIn(readFileSync(path, 'utf8'), relative(projectRoot, path)));
+
+/** Undefined when every message has one meaning and a Japanese text. */
+export async function untranslated(): Promise<string | undefined> {
+  const problems = problemsOf(messagesInSource(), english, japanese);
+  return problems.length === 0 ? undefined : problems.join('\n');
+}
+
+/** The messages of a source text, in order. */
+export function messagesIn(source: string, path: string): Found[] {
+  const found: Found[] = [];
+  for (const match of source.matchAll(/\bmsg\(\s*'([^']+)',?\s*\)`/g))
+    found.push({ id: match[1] ?? '', ...templateAt(source, match.index + match[0].length), path });
+  return found;
+}
+
+/** The template that begins at `start`, behind its backtick. */
+function templateAt(source: string, start: number): Pick<Found, 'text' | 'values'> {
+  let text = '';
+  const values: string[] = [];
+  for (let at = start; at < source.length && source[at] !== '`'; at++) {
+    if (source[at] === '\\') text += `\\${source[++at]}`;
+    else if (source.startsWith('${', at)) {
+      const begin = at + 2;
+      text += `{${values.length}}`;
+      at = endOfValue(source, begin);
+      values.push(source.slice(begin, at));
+    } else text += source[at];
+  }
+  return { text, values };
+}
+
+/** Position of the brace that closes a value; strings and templates inside it may hold braces. */
+function endOfValue(source: string, start: number): number {
+  let depth = 0;
+  for (let at = start; at < source.length; at++) {
+    const one = source[at] as string;
+    if (one === "'" || one === '"' || one === '`') {
+      for (at++; at < source.length && source[at] !== one; at++) {
+        if (source[at] === '\\') at++;
+        else if (one === '`' && source.startsWith('${', at)) at = endOfValue(source, at + 2);
+      }
+    } else if (one === '{') depth++;
+    else if (one === '}' && depth-- === 0) return at;
+  }
+  return source.length;
+}
+
+type Catalogue = Readonly<Record<string, string>>;
+
+const placeholders = (text: string) => new Set([...text.matchAll(/\{(\d+)\}/g)].map((match) => match[1]));
+
+export function problemsOf(found: readonly Found[], english: Catalogue, japanese: Catalogue): string[] {
+  const problems: string[] = [];
+  const known = new Map<string, Found>();
+  for (const one of found) {
+    if (one.values.some((value) => value.includes('messageOf(')))
+      problems.push(`${one.path}: '${one.id}' has an error's English words in it; use textOf()`);
+    const first = known.get(one.id);
+    if (!/^[a-z][A-Za-z0-9]*\.[a-z][A-Za-z0-9]*$/.test(one.id))
+      problems.push(`${one.path}: '${one.id}' is not of the form area.whatIsWrong`);
+    if (first && first.text !== one.text)
+      problems.push(`${one.path}: '${one.id}' has another text in ${first.path}; use one text or two IDs`);
+    known.set(one.id, first ?? one);
+  }
+  for (const [id, { text, path }] of known) {
+    const translated = japanese[id];
+    if (translated === undefined) problems.push(`${path}: '${id}' has no Japanese text: ${text}`);
+  }
+  for (const [id, text] of [...Object.entries(japanese), ...Object.entries(english)]) {
+    const original = known.get(id);
+    if (!original) problems.push(`'${id}' is translated, but no message has this ID`);
+    else if (![...placeholders(text)].every((one) => placeholders(original.text).has(one)))
+      problems.push(`'${id}' has a value that the message lacks: ${text}`);
+  }
+  return problems;
+}

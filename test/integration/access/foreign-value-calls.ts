@@ -1,0 +1,177 @@
+/**
+ * A user with things of its own calls every changing method for them, and names what belongs to somebody else in one
+ * option after the other (foreign-values.ts). All of it is tried out by dry runs.
+ */
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Method } from '../../../packages/api/src/method.ts';
+import { type ForeignCase, foreignCases } from '../../support/access/foreign-values.ts';
+import { sampleParameters } from '../../support/access/permission-alternatives.ts';
+import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
+import { type ApiSession, logIn } from '../../support/node/api-session.ts';
+import { type Answer, jsonOf, type Parameters } from '../../support/node/http-client.ts';
+import type { TestNode } from '../../support/node/node.ts';
+
+const password = 'a-long-password';
+
+const ownerRights: Rights = [
+  ['PVEVMAdmin', ...[200, 201, 202, 203, 210, 211].map((vmid) => `/vms/${vmid}`), '/pool/mine'],
+  ['PVEDatastoreAdmin', '/storage/mine'],
+  ['PVEPoolAdmin', '/pool/mine'],
+  ['PVEMappingAdmin', ...['pci', 'usb', 'dir'].map((kind) => `/mapping/${kind}/mine`)],
+  ['PVESDNUser', '/sdn/zones/localnetwork/vmbr8/5'],
+  ['PVEUserAdmin', '/access/groups/mine', '/access/realm/pve'],
+  ['Fetcher', '/nodes/test1'],
+];
+const keeperRights: Rights = [
+  ['PVEDatastoreAdmin', '/storage'],
+  ['PVEMappingAdmin', '/mapping'],
+];
+
+/** Methods that this user cannot call at all, whatever it names. */
+const closed: Readonly<Record<string, RegExp>> = {
+  'root@pam alone':
+    /^(?:(?:lxc|qemu)\.import-config|(?:lxc|qemu)\.arrival(?:\.sent|\.connections)?|storage\.volume(?:Export|Import|Fetch)|backup\.fetch)$/,
+  'administrators of the datacenter or the node':
+    /^(?:(?:lxc|qemu)\.(?:document\.repair|mount|unmount|unlock|monitor|tunnel)|backup\.(?:job\w*|copy)|nodes\.recover-guests)$/,
+  'administrators of all groups, storages or mappings':
+    /^(?:access\.group|storage|cluster\.mapping\.\w+)\.?(?:Create|Update|Delete|create|update|delete)$/,
+};
+const isClosed = ({ id }: Method): boolean => Object.values(closed).some((ids) => ids.test(id));
+
+/** Makes what references in foreign-values.ts name. VM 100 exists. */
+async function furnish(node: TestNode, admin: ApiSession): Promise<void> {
+  for (const storage of ['mine', 'theirs']) {
+    const path = join(node.dataDir, 'storage', storage);
+    await admin.call('POST', '/storage', {
+      ...{ type: 'dir', storage, path, content: 'images,rootdir,iso,vztmpl,snippets,backup,import' },
+    });
+    await mkdir(join(path, 'template/cache'), { recursive: true });
+    await writeBusyboxTemplate(join(path, 'template/cache/x.tar.gz'));
+    await writeFile(join(path, 'template/iso/x.iso'), Buffer.alloc(64 * 1024));
+    await writeFile(join(path, 'snippets/a.yaml'), '#!/bin/sh\n');
+    await admin.call('POST', '/pools', { poolid: storage });
+    await admin.call('POST', '/access/groups', { groupid: storage });
+  }
+  await admin.call('POST', '/access/users', { userid: 'member@pve', groups: 'mine' }).catch(() => {});
+  await admin.call('PUT', '/access/users/member@pve', { groups: 'mine' });
+  await admin.call('POST', '/access/users', { userid: 'stranger@pve', groups: 'theirs' });
+  for (const id of ['mine', 'theirs']) {
+    const map = [`node=${node.name},path=/srv/${id}`];
+    await admin.call('POST', '/cluster/mapping/dir', { id, map });
+    const usb = [`node=${node.name},id=1234:5678`];
+    await admin.call('POST', '/cluster/mapping/usb', { id, map: usb });
+    await admin.call('POST', '/cluster/mapping/pci', {
+      id,
+      map: [`node=${node.name},path=0000:01:00.0,id=1234:5678`],
+    });
+  }
+  for (const vmid of [200, 202])
+    await admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, scsi1: 'mine:1' });
+  for (const vmid of [101, 201, 203]) {
+    const storage = vmid === 101 ? 'theirs' : 'mine';
+    await admin.run('POST', `${node.path}/lxc`, {
+      ...{ vmid, ostemplate: `${storage}:vztmpl/x.tar.gz`, rootfs: `${storage}:0.02`, unprivileged: 1 },
+    });
+  }
+}
+
+type Rights = readonly (readonly [role: string, ...paths: string[]])[];
+
+async function makeUser(
+  node: TestNode,
+  admin: ApiSession,
+  userid: string,
+  rights: Rights,
+): Promise<ApiSession> {
+  await admin.call('POST', '/access/users', { userid, password });
+  for (const [roles, ...paths] of rights)
+    for (const path of paths) await admin.call('PUT', '/access/acl', { path, roles, users: userid });
+  return logIn(node.url, userid, password);
+}
+
+const ownSamples = (node: string): Readonly<Record<string, string>> => ({
+  ...{
+    node,
+    storage: 'mine',
+    userid: 'member@pve',
+    groupid: 'mine',
+    groups: 'mine',
+    poolid: 'mine',
+    pool: 'mine',
+    id: 'mine',
+  },
+  ...{ realm: 'pve', tokenid: 'tok', snapname: 'current', volume: 'iso/x.iso', command: 'info version' },
+  ...{ disk: 'scsi1', ostemplate: 'mine:vztmpl/x.tar.gz', roleid: 'Fetcher', privilege: 'VM.Audit' },
+  ...{ path: '/vms/200', size: '+1M', schedule: 'daily', roles: 'PVEVMUser', target: 'mine:iso/y.iso' },
+});
+
+/** Why the call is refused for want of rights; undefined when it is not. */
+function refusal(answer: Answer): string | undefined {
+  if (answer.status === 401 || answer.status === 403) return answer.reason;
+  if (answer.status !== 200) return undefined;
+  const { data } = jsonOf<{ blocked?: { code: string; message: string }[] } | null>(answer);
+  return data?.blocked?.find?.(({ code }) => code === 'forbidden' || code === 'unauthenticated')?.message;
+}
+
+/** What is wrong: foreign values that are taken, own ones that are refused. */
+export async function takenFromOthers(node: TestNode, admin: ApiSession): Promise<string[]> {
+  await furnish(node, admin);
+  await admin.call('POST', '/access/roles', { roleid: 'Fetcher', privs: 'Sys.AccessNetwork' });
+  const owner = await makeUser(node, admin, 'owner@pve', ownerRights);
+  const keeper = await makeUser(node, admin, 'keeper@pve', keeperRights);
+  const samples = ownSamples(node.name);
+  const ask = ({ method, option, asKeeper }: ForeignCase, value: string | undefined, besides = {}) => {
+    const session = asKeeper ? keeper : owner;
+    const own = { ...samplesOf(method), ...besides };
+    const given = { ...always[method.id], ...(value === undefined ? {} : { [option]: value }) };
+    const { values, body } = sampleParameters(method, { ...samples, ...own, ...given });
+    const path = method.path.replace(/\{([^}]+)\}/g, (_all, name: string) => encodeURI(values[name] ?? 'x1'));
+    const more = Object.entries(given).filter(([name]) => !method.path.includes(`{${name}}`));
+    const params: Parameters = { ...body, ...Object.fromEntries(more), 'dry-run': 1 };
+    return session.answer(method.verb, path, params).then(refusal);
+  };
+  const problems: string[] = [];
+  const cases = foreignCases().filter(({ method }) => method.transport === undefined);
+  const queue = [...cases];
+  const work = async () => {
+    for (let one = queue.shift(); one !== undefined; one = queue.shift()) {
+      const name = `${one.method.id}: ${one.option}`;
+      const refused = await ask(one, one.own);
+      if (refused !== undefined) {
+        if (!isClosed(one.method)) problems.push(`${name}=${one.own ?? ''} is refused: ${refused}`);
+        continue;
+      }
+      for (const value of one.foreign)
+        if ((await ask(one, value, one.besides)) === undefined) problems.push(`${name}=${value} is taken`);
+    }
+  };
+  await Promise.all(Array.from({ length: 8 }, work));
+  for (const session of [owner, keeper]) session.close();
+  return problems.sort();
+}
+
+/** Parameters without which a call does not come as far as the option. */
+const always: Readonly<Record<string, Parameters>> = {
+  'backup.run': { storage: 'mine', vmid: '200' },
+  'bulk.suspend': { vms: '200' },
+  'lxc.create': { storage: 'mine' },
+  'lxc.clone': { full: 1 },
+  'qemu.clone': { full: 1 },
+  'qemu.suspend': { todisk: 1 },
+};
+
+/** Numbers of the caller's own guests, of the kind that the method is about, and names of their disks. */
+function samplesOf({ id }: Method): Readonly<Record<string, string>> {
+  if (id === 'lxc.create') return { vmid: '211' };
+  if (id === 'qemu.create') return { vmid: '210' };
+  if (id === 'storage.content.create') return { vmid: '200', size: '1M', filename: '' };
+  if (id === 'storage.create') return { storage: 'fresh', type: 'dir' };
+  if (id === 'bulk.migrate' || id === 'nodes.migrateall') return { target: 'pve9' };
+  if (['backup.bootTest', 'backup.verify', 'backup.unpackDisk'].includes(id))
+    return { volume: 'mine:backup/vzdump-qemu-200-2026_01_31-23_59_59.vma.zst' };
+  if (id === 'qemu.migrate') return { vmid: '200', target: 'pve9' };
+  if (id === 'lxc.migrate') return { vmid: '201', target: 'pve9' };
+  if (id.startsWith('lxc.')) return { vmid: '201', newid: '211', volume: 'rootfs', disk: 'rootfs' };
+  return { vmid: '200', newid: '210', idlist: 'scsi1' };
+}

@@ -1,0 +1,202 @@
+/** What goes wrong while a guest is backed up: it keeps running, nothing is left behind, and the message says what to do. */
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, truncate } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { loadCertificate } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/server-testbed.ts';
+import { testCacheDir } from '../../support/images/asset-cache.ts';
+import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
+import type { ApiSession } from '../../support/node/api-session.ts';
+import { killWorker } from '../../support/node/kill-worker.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+import { sleep, waitFor } from '../../support/node/wait.ts';
+import { qmp } from '../../support/vm/qmp.ts';
+import { booted, inGuest } from '../../support/vm/serial-shell.ts';
+
+let node: TestNode;
+let admin: ApiSession;
+/** A storage with room for 4 MiB. */
+let small: string;
+beforeAll(async () => {
+  const tiny = await buildTinyGuest(testCacheDir());
+  node = await startNode();
+  admin = await node.admin();
+  small = await mkdtemp('/tmp/ryokan-small-');
+  await run('mount', ['-t', 'tmpfs', '-o', 'size=4M', 'tmpfs', small]);
+  await node.addStorage({ storage: 'small', type: 'dir', path: small, content: 'backup' });
+  const store = { storage: 'small-store', path: join(small, 'store'), deduplicate: 1 };
+  await node.addStorage({ type: 'dir', content: 'backup', ...store });
+  const folder = join(node.dataDir, 'storage/template/iso');
+  await mkdir(folder, { recursive: true });
+  await copyFile(tiny.iso, join(folder, 'tiny.iso'));
+  await admin.run('POST', `${node.path}/qemu`, {
+    ...{ vmid: 420, memory: 128, serial0: 'socket', scsihw: 'virtio-scsi-pci', boot: 'order=ide2' },
+    ...{ ide2: 'local:iso/tiny.iso,media=cdrom', scsi0: 'local:0.0625,format=raw' },
+  });
+  // Nothing that could be packed: 20 MB.
+  const disk = join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw');
+  await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=20']);
+  await admin.run('POST', `${node.path}/qemu/420/status/start`);
+  await booted(node.guestSocket(420, 'serial0'));
+});
+afterAll(async () => {
+  await node?.stop();
+  await run('umount', [small]);
+  await rm(small, { recursive: true });
+});
+
+const status = () => admin.get<{ qmpstatus: string; status: string }>(`${node.path}/qemu/420/status/current`);
+const begin = (params = {}) =>
+  admin.call<string>('POST', `${node.path}/vzdump`, { vmid: 420, storage: 'local', ...params });
+
+async function nodeNames(): Promise<string[]> {
+  const nodes = await qmp(node.guestSocket(420, 'qmp'), 'query-named-block-nodes');
+  return (nodes as { 'node-name': string }[]).map((one) => one['node-name']);
+}
+
+/** Begins a backup that takes a while, and waits until it reads. */
+async function beginSlowly(): Promise<string> {
+  const upid = await begin({ bwlimit: 2000 });
+  const held = async () => (await nodeNames()).includes('moment-scsi0');
+  await waitFor(held, { timeout: 30, what: 'the disk held for the backup' });
+  return upid;
+}
+
+async function expectUnharmed(): Promise<void> {
+  expect((await status()).qmpstatus).toBe('running');
+  expect(await inGuest(node.guestSocket(420, 'serial0'), 'echo alive')).toBe('alive');
+  expect((await nodeNames()).filter((name) => /^(before|moment|scratch)/.test(name))).toEqual([]);
+  await expectNothingLeft();
+}
+
+async function expectNothingLeft(): Promise<void> {
+  expect(await readdir(join(node.dataDir, 'storage/images/420'))).toEqual(['vm-420-disk-0.raw']);
+  const dumps = [
+    ...(await readdir(join(node.dataDir, 'storage/dump'))),
+    ...(await readdir(join(small, 'dump'))),
+  ];
+  expect(dumps.filter((name) => name.startsWith('.'))).toEqual([]);
+  const config = await admin.get<{ lock?: string }>(`${node.path}/qemu/420/config`);
+  expect(config.lock).toBeUndefined();
+}
+
+test('a full target', async () => {
+  for (const storage of ['small', 'small-store']) {
+    const { exitstatus, log } = await admin.taskEnd(await begin({ storage }));
+    expect(exitstatus).toMatch(/VM 420 could not be backed up/);
+    expect(log.join('\n')).toContain(
+      'The backup storage is full. Remove old backups or choose another storage',
+    );
+    await expectUnharmed();
+  }
+  const { stdout } = await run('find', [join(small, 'store'), '-type', 'f']);
+  expect(stdout).toBe('');
+});
+
+test('a backup that somebody stops, and a second one that does not want to wait for it', async () => {
+  const upid = await beginSlowly();
+  const second = await admin.taskEnd(await begin({ lockwait: 0 }));
+  expect(second.exitstatus).toMatch(/can't lock 'vzdump'.*held by UPID/);
+  await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
+  expect((await admin.taskEnd(upid)).exitstatus).toBe('interrupted by signal');
+  await expectUnharmed();
+});
+
+test('a backup that is stopped at any moment, while nobody else may change the guest', async () => {
+  for (const delay of [0, 400, 1500]) {
+    const upid = await begin({ bwlimit: 2000 });
+    await sleep(delay);
+    await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
+    await admin.taskEnd(upid);
+    await expectUnharmed();
+  }
+  const upid = await beginSlowly();
+  const resize = { disk: 'scsi0', size: '+1M' };
+  expect((await admin.answer('PUT', `${node.path}/qemu/420/resize`, resize)).body.toString()).toMatch(
+    /locked \(backup\)/,
+  );
+  // As before a shutdown of the node, which needs the guest at once.
+  await node.cli('vzdump', '--stop', '1');
+  await expectUnharmed();
+  expect((await admin.taskEnd(upid)).exitstatus).toBe('interrupted by signal');
+});
+
+test('a backup server that goes away half way', async () => {
+  const server = await TestBackupServer.start(await loadCertificate(join(small, 'pki'), 'backup'));
+  const login = { username: server.token, password: server.secret, fingerprint: server.fingerprint };
+  const place = { server: '127.0.0.1', port: server.port, datastore: 'store' };
+  await node.addStorage({ storage: 'pbs', type: 'pbs', ...place, ...login });
+  const upid = await begin({ storage: 'pbs', bwlimit: 4000 });
+  await waitFor(async () => server.uploads > 0, { timeout: 30, what: 'the first chunk' });
+  await server.close();
+  const { exitstatus, log } = await admin.taskEnd(upid);
+  expect(exitstatus).toMatch(/VM 420 could not be backed up/);
+  expect(log.join('\n')).toMatch(/backup server 127\.0\.0\.1/);
+  await expectUnharmed();
+  await admin.call('DELETE', '/storage/pbs');
+});
+
+test('a guest that writes much faster than its backup reads', async () => {
+  const upid = await beginSlowly();
+  const begun = performance.now();
+  const console = node.guestSocket(420, 'serial0');
+  expect(
+    await inGuest(console, 'dd if=/dev/zero of=/dev/sda bs=1M count=12 2>/dev/null; sync; echo done'),
+  ).toBe('done');
+  // The backup needs 10 s for these 20 MB.
+  expect(performance.now() - begun).toBeLessThan(9000);
+  const disk = await readFile(join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw'));
+  expect(disk.subarray(0, 1024 ** 2).equals(Buffer.alloc(1024 ** 2))).toBe(true);
+  expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
+  await expectUnharmed();
+});
+
+test('a worker that is killed', async () => {
+  const upid = await beginSlowly();
+  await killWorker(upid);
+  await admin.taskEnd(upid);
+  await expectUnharmed();
+});
+
+test('a guest that shuts down meanwhile: its backup is complete, then it has ended', async () => {
+  const upid = await beginSlowly();
+  await inGuest(node.guestSocket(420, 'serial0'), '(sleep 1; poweroff -f) & true');
+  const { exitstatus, log } = await admin.taskEnd(upid);
+  expect([exitstatus, log.join('\n')]).toEqual([
+    'OK',
+    expect.stringContaining('has shut down during its backup'),
+  ]);
+  expect((await status()).status).toBe('stopped');
+  await expectNothingLeft();
+});
+
+test('a guest agent that never answers', async () => {
+  await admin.call('PUT', `${node.path}/qemu/420/config`, { agent: 'enabled=1' });
+  await admin.run('POST', `${node.path}/qemu/420/status/start`);
+  await booted(node.guestSocket(420, 'serial0'));
+  const { exitstatus } = await admin.taskEnd(await begin({ 'prune-backups': 'keep-last=1' }));
+  expect(exitstatus).toMatch(/^(OK|WARNINGS: \d+)$/);
+  await expectUnharmed();
+  await admin.run('POST', `${node.path}/qemu/420/status/stop`);
+});
+
+test('an archive proves that it boots', async () => {
+  const name =
+    (await readdir(join(node.dataDir, 'storage/dump'))).find((one) => one.endsWith('.vma.zst')) ?? '';
+  const volume = `local:backup/${name}`;
+  await admin.run('POST', `${node.path}/vzdump/boot-test`, { volume, marker: 'ready boot=', timeout: 120 });
+  expect(await readdir(join(node.dataDir, 'storage/images'))).toEqual(['420']);
+});
+
+test('a damaged archive: nothing is left of the guest that it was to become', async () => {
+  const folder = join(node.dataDir, 'storage/dump');
+  const name = (await readdir(folder)).find((one) => one.endsWith('.vma.zst')) ?? '';
+  const path = join(folder, name);
+  await truncate(path, (await readFile(path)).length - 100_000);
+  const params = { vmid: 421, archive: `local:backup/${name}` };
+  const { exitstatus } = await admin.taskEnd(await admin.call<string>('POST', `${node.path}/qemu`, params));
+  expect(exitstatus).toMatch(/The backup is damaged/);
+  expect((await admin.answer('GET', `${node.path}/qemu/421/config`)).status).toBe(500);
+  expect(await readdir(join(node.dataDir, 'storage/images'))).toEqual(['420']);
+});

@@ -1,0 +1,53 @@
+/** Files on file systems that 7-Zip does not know, as a backup of a VM has them. */
+import { mkdir, mkdtemp, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { extract, listFolder } from '../../../packages/server/src/backup/files/file-system.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+
+let folder: string;
+const { signal } = new AbortController();
+const content = Buffer.alloc(300_000, 'not all the same');
+
+beforeAll(async () => {
+  folder = await mkdtemp('/tmp/ryokan-file-systems-');
+  const tree = join(folder, 'tree');
+  await mkdir(join(tree, 'etc/ssh'), { recursive: true });
+  await writeFile(join(tree, 'etc/ssh/日本 語'), content);
+  await writeFile(join(tree, 'etc/empty'), '');
+  const [xfs, btrfs] = [join(folder, 'xfs'), join(folder, 'btrfs')];
+  for (const image of [xfs, btrfs]) {
+    await writeFile(image, '');
+    await truncate(image, 320 * 1024 ** 2);
+  }
+  await run('mkfs.btrfs', ['-q', '--rootdir', tree, btrfs]);
+  // Its list of files takes no blanks in names.
+  const word = join(folder, 'word');
+  await writeFile(word, content);
+  const empty = join(tree, 'etc/empty');
+  const list = `/dev/null\n0 0\nd--755 0 0\netc d--755 0 0\nssh d--755 0 0\n日本 ---644 0 0 ${word}\n$\nempty ---644 0 0 ${empty}\n$\n$\n`;
+  await writeFile(join(folder, 'list'), list);
+  await run('mkfs.xfs', ['-q', '-p', join(folder, 'list'), xfs]);
+});
+afterAll(() => rm(folder, { recursive: true }));
+
+test.each([
+  ['xfs', '日本'],
+  ['btrfs', '日本 語'],
+])('%s', async (kind, name) => {
+  const image = join(folder, kind);
+  const found = async (path: string) =>
+    (await listFolder(image, path, signal)).map((one) => `${one.type} ${one.name} ${one.size}`).sort();
+  expect(await found('')).toEqual(['folder etc 0']);
+  expect(await found('etc')).toEqual(['file empty 0', 'folder ssh 0']);
+  expect(await found('etc/ssh')).toEqual([`file ${name} ${content.length}`]);
+  const file = await open(join(folder, 'file'), 'w');
+  await extract(image, `etc/ssh/${name}`, { file: file.fd }, signal);
+  await file.close();
+  expect((await readFile(join(folder, 'file'))).equals(content)).toBe(true);
+  const out = join(folder, `${kind}-out`);
+  await mkdir(out);
+  await extract(image, 'etc', { folder: out }, signal);
+  expect((await readFile(join(out, 'etc/ssh', name))).equals(content)).toBe(true);
+  expect((await stat(join(out, 'etc/empty'))).size).toBe(0);
+});

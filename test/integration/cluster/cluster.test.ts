@@ -1,0 +1,162 @@
+import { existsSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs';
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+
+interface StatusRow {
+  readonly type: 'cluster' | 'node';
+  readonly name: string;
+  readonly online?: number;
+  readonly quorate?: number;
+}
+
+interface Row {
+  readonly id: string;
+  readonly status?: string;
+  readonly node?: string;
+}
+
+const soon = { timeout: 40_000, interval: 250 };
+const hasFuse = existsSync('/dev/fuse');
+
+describe('three nodes form a cluster', () => {
+  const nodes = clusterNodes(3);
+  const [first, second, third] = nodes as [ClusterNode, ClusterNode, ClusterNode];
+  /** Where the third shows the configuration as files. */
+  const files = mkdtempSync(join(tmpdir(), 'ryokan-config-'));
+
+  beforeAll(async () => {
+    await first.up();
+    await second.up();
+    await third.up('--config-folder', files);
+  });
+  afterAll(async () => {
+    await Promise.all(nodes.map((node) => node.stop()));
+    // It is a mount until the process behind it has noticed the end of the daemon.
+    await vi.waitFor(() => rmdirSync(files), soon);
+  });
+
+  const online = async (node: ClusterNode) =>
+    (await node.get<StatusRow[]>('/cluster/status'))
+      .filter((row) => row.online === 1)
+      .map(({ name }) => name);
+
+  test('one is created with its guests, two join and bring theirs', async () => {
+    await first.cli('qm', 'create', '100', '--name', 'first', '--memory', '32');
+    await second.cli('qm', 'create', '200', '--name', 'second', '--memory', '32');
+    await first.cli('pvecm', 'create', 'test');
+    await joinCluster(second, first);
+    await joinCluster(third, first);
+    await vi.waitFor(
+      async () => expect((await online(third)).sort()).toEqual(['pve1', 'pve2', 'pve3']),
+      soon,
+    );
+    const guests = (await third.get<Row[]>('/cluster/resources')).filter(({ id }) => id.startsWith('qemu/'));
+    expect(guests.map(({ id, node }) => `${id} ${node}`).sort()).toEqual(['qemu/100 pve1', 'qemu/200 pve2']);
+  });
+
+  test('a VMID that another node has is refused before anything changes', async () => {
+    const [stranger] = clusterNodes(1) as [ClusterNode];
+    nodes.push(stranger);
+    Object.assign(stranger, { name: 'pve9' });
+    await stranger.up();
+    await stranger.cli('qm', 'create', '100', '--name', 'mine', '--memory', '32');
+    await expect(joinCluster(stranger, first)).rejects.toThrow("VMID 100 (mine) is in use on node 'pve1'");
+    expect(await stranger.cli('qm', 'list')).toContain('mine');
+    expect(await online(first)).not.toContain('pve9');
+  });
+
+  test('any node answers for the others', async () => {
+    await third.cli(
+      'pvesh',
+      'create',
+      '/nodes/pve2/qemu',
+      '--vmid',
+      '201',
+      '--memory',
+      '32',
+      '--name',
+      'made',
+    );
+    await vi.waitFor(async () => expect(await second.cli('qm', 'list')).toContain('made'), soon);
+    expect(await first.get<{ name: string }>('/nodes/pve2/qemu/201/config')).toMatchObject({ name: 'made' });
+    await expect(first.get('/nodes/nowhere/status')).rejects.toThrow("node 'nowhere' does not exist");
+  });
+
+  test.skipIf(!hasFuse)('files show the configuration: edits count, and mv gives a guest away', async () => {
+    const guest = join(files, 'nodes/pve2/qemu-server/201.conf');
+    const text = await vi.waitFor(() => readFile(guest, 'utf8'), soon);
+    await writeFile(guest, text.replace('memory: 32', 'memory: 64'));
+    await vi.waitFor(
+      async () => expect(await second.cli('qm', 'config', '201')).toContain('memory: 64'),
+      soon,
+    );
+    await expect(writeFile(guest, 'memory: lots\n')).rejects.toThrow('EINVAL');
+    expect(await readFile(join(files, '.refused'), 'utf8')).toContain('memory');
+    expect(await readFile(guest, 'utf8')).toContain('memory: 64');
+    await rename(guest, join(files, 'qemu-server/201.conf'));
+    expect(await third.cli('qm', 'list')).toContain('made');
+    await vi.waitFor(async () => expect(await second.cli('qm', 'list')).not.toContain('made'), soon);
+  });
+
+  test('a node whose certificate was renewed stays known to the others', async () => {
+    await third.kill('daemon');
+    rmSync(join(third.data, 'pki/node.pem'));
+    await third.up();
+    await vi.waitFor(async () => expect(await online(first)).toContain('pve3'), soon);
+    expect(await first.get('/nodes/pve3/version')).toBeTruthy();
+  });
+
+  test('one node may be lost: the others go on, show it, and have it back', async () => {
+    // All three vote by now; before that the loss of the first would stop the cluster.
+    const voters = async () => {
+      const rows = await second.get<{ started?: number }[]>('/cluster/config/voters');
+      return rows.filter(({ started }) => started === 1).length;
+    };
+    await vi.waitFor(async () => expect(await voters()).toBe(3), soon);
+    await first.kill('daemon');
+    await first.kill('etcd');
+    await second.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'ja');
+    // The watch of a node that was connected to the lost etcd begins anew.
+    await vi.waitFor(
+      async () => expect(await third.get('/cluster/options')).toMatchObject({ keyboard: 'ja' }),
+      soon,
+    );
+    await vi.waitFor(async () => expect(await online(second)).not.toContain('pve1'), soon);
+    await expect(second.get('/nodes/pve1/status')).rejects.toThrow('cannot be reached');
+    await first.up();
+    await vi.waitFor(
+      async () =>
+        expect(await first.get<{ keyboard: string }>('/cluster/options')).toMatchObject({ keyboard: 'ja' }),
+      soon,
+    );
+    await vi.waitFor(async () => expect(await online(second)).toContain('pve1'), soon);
+  });
+
+  test('without a quorum reading goes on, and changes fail at once', async () => {
+    await first.kill('etcd');
+    await second.kill('daemon');
+    await second.kill('etcd');
+    await first.kill('daemon');
+    expect(await third.get<{ keyboard: string }>('/cluster/options')).toMatchObject({ keyboard: 'ja' });
+    const begin = performance.now();
+    await expect(third.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'de')).rejects.toThrow('quorum');
+    expect(performance.now() - begin).toBeLessThan(10_000);
+    const options = join(files, 'datacenter.cfg');
+    if (hasFuse) await expect(writeFile(options, 'keyboard: de\n')).rejects.toThrow('EROFS');
+    if (hasFuse) expect(await readFile(options, 'utf8')).toContain('keyboard: ja');
+    expect(
+      (await third.get<StatusRow[]>('/cluster/status')).find(({ type }) => type === 'cluster'),
+    ).toMatchObject({ quorate: 0 });
+    await first.up();
+    await vi.waitFor(() => third.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'de'), soon);
+  });
+
+  test('a node that is gone for good is removed', async () => {
+    await third.cli('pvecm', 'delnode', 'pve2');
+    expect(await third.cli('pvecm', 'nodes')).not.toContain('pve2');
+    await vi.waitFor(async () => expect(await online(first)).toEqual(['pve1', 'pve3']), soon);
+  });
+});

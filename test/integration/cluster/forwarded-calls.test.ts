@@ -1,0 +1,144 @@
+/** What a client of one node does with guests and storages of another: consoles, files, tasks, logins. */
+import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { ApiSession, logIn } from '../../support/node/api-session.ts';
+import { openTerminal, rfbGreeting } from '../../support/vm/console-client.ts';
+
+interface Row {
+  readonly id: string;
+  readonly status?: string;
+  readonly reason?: string;
+}
+
+const soon = { timeout: 20_000, interval: 100 };
+
+describe('a client of one node', () => {
+  const nodes = clusterNodes(2);
+  const [near, far] = nodes as [ClusterNode, ClusterNode];
+  const urlOf = ({ address }: ClusterNode) => `https://${address}:8006`;
+  let admin: ApiSession;
+
+  beforeAll(async () => {
+    await Promise.all(nodes.map((node) => node.up()));
+    await near.cli('pvecm', 'create', 'test');
+    await joinCluster(far, near);
+    const password = readFileSync(join(near.data, 'initial-admin-password'), 'utf8').trim();
+    admin = await logIn(urlOf(near), 'admin@pve', password);
+    await vi.waitFor(async () => {
+      const rows = await admin.get<Row[]>('/cluster/resources', { type: 'node' });
+      expect(rows.map(({ status }) => status)).toEqual(['online', 'online']);
+    }, soon);
+  });
+  afterAll(() => Promise.all(nodes.map((node) => node.stop())));
+
+  test('opens consoles of a guest on another node, and its shell', async () => {
+    const hardware = { vmid: 200, memory: 32, serial0: 'socket', acpi: false };
+    await admin.run('POST', '/nodes/pve2/qemu', hardware);
+    await admin.run('POST', '/nodes/pve2/qemu/200/status/start');
+    expect(await rfbGreeting(admin, '/nodes/pve2/qemu/200')).toMatch(/^RFB 003/);
+    const serial = await openTerminal(admin, '/nodes/pve2/qemu/200');
+    serial.close();
+    await expect(openTerminal(admin, '/nodes/pve2/qemu/201')).rejects.toThrow('does not exist');
+    await admin.run('POST', '/nodes/pve2/qemu/200/status/stop');
+  });
+
+  test('uploads a file to a storage of another node, and downloads the log of that', async () => {
+    const content = Buffer.alloc(3_000_000, 'iso');
+    const checksum = createHash('sha256').update(content).digest('hex');
+    const path = '/nodes/pve2/storage/local/upload';
+    const fields = { content: 'iso', checksum, 'checksum-algorithm': 'sha256' };
+    const answer = await admin.upload(path, 'far.iso', content, fields);
+    expect(answer.status).toBe(200);
+    const { data } = JSON.parse(answer.body.toString()) as { data: string };
+    // It warns that this is no disc.
+    expect((await admin.taskEnd(data)).exitstatus).toBe('WARNINGS: 1');
+    expect(readFileSync(join(far.data, 'storage/template/iso/far.iso')).equals(content)).toBe(true);
+    const log = `/nodes/pve2/tasks/${encodeURIComponent(data)}/log`;
+    const download = await admin.answer('GET', log, { download: true });
+    expect(download.headers['content-type']).toContain('text/plain');
+    expect(download.body.toString()).toContain('far.iso');
+    const refused = await admin.upload(path, 'far.txt', content, { content: 'iso' });
+    expect(refused.status).toBe(400);
+  });
+
+  test('sees the tasks of all nodes', async () => {
+    await vi.waitFor(async () => {
+      const tasks = await admin.get<{ type: string; node: string; status?: string }[]>('/cluster/tasks');
+      expect(tasks.find(({ type }) => type === 'qmstop')).toMatchObject({ node: 'pve2', status: 'OK' });
+    }, soon);
+  });
+
+  test('is logged in on every node, by ticket and by token', async () => {
+    const there = new ApiSession(urlOf(far), admin.headers);
+    const options = { comment: 'from near' };
+    await there.call('POST', '/pools', { poolid: 'everywhere', ...options });
+    expect(await admin.get('/pools/everywhere')).toMatchObject(options);
+    const token = await there.call<{ value: string }>('POST', '/access/users/admin@pve/token/test', {
+      privsep: false,
+    });
+    const Authorization = `PVEAPIToken=admin@pve!test=${token.value}`;
+    for (const node of nodes) {
+      const byToken = new ApiSession(urlOf(node), { Authorization });
+      expect(await byToken.get('/nodes/pve1/version')).toBeTruthy();
+      expect(await byToken.get('/nodes/pve2/version')).toBeTruthy();
+    }
+  });
+
+  test('copies disks and backups to another node, and moves images there', async () => {
+    const local = '/nodes/pve1/storage/local/content';
+    const disk = await admin.call<string>('POST', local, { vmid: 300, filename: '', size: '8M' });
+    const file = disk.slice('local:'.length);
+    const [here, there] = [near, far].map(({ data }) => join(data, 'storage'));
+    await run('qemu-io', ['-f', 'qcow2', '-c', 'write -q -P 5 1M 64k', `${here}/images/${file}`]);
+    await admin.run('POST', `${local}/${file}`, { target: disk, target_node: 'pve2' });
+    await run('qemu-img', ['compare', `${here}/images/${file}`, `${there}/images/${file}`]);
+
+    const backup = 'backup/vzdump-qemu-300-2026_01_31-10_20_30.vma';
+    writeFileSync(`${here}/dump/${backup.slice(7)}`, 'backup');
+    await admin.call('PUT', `${local}/${backup}`, { notes: 'first\nsecond' });
+    await admin.run('POST', `${local}/${backup}`, {
+      ...{ target: `local:${backup}`, target_node: 'pve2', delete: true },
+    });
+    const copy = await admin.get(`/nodes/pve2/storage/local/content/${backup}`);
+    expect(copy).toMatchObject({ notes: 'first\nsecond', size: 6 });
+    await expect(admin.get(`${local}/${backup}`)).rejects.toThrow('does not exist');
+  });
+
+  test('backs up guests, also one that moves to another node before its turn', async () => {
+    const [path, there] = ['/nodes/pve1', '/nodes/pve2'];
+    await admin.run('POST', `${path}/qemu`, { vmid: 301, memory: 32, scsi0: 'local:0.1,format=raw' });
+    await admin.run('POST', `${path}/qemu`, { vmid: 302, memory: 32 });
+    const disk = join(near.data, 'storage/images/301/vm-301-disk-0.raw');
+    writeFileSync(disk, randomBytes(12_000_000), { flag: 'r+' });
+    const params = { vmid: '301,302', storage: 'local', compress: '0', bwlimit: 3000, protected: true };
+    const upid = await admin.call<string>('POST', `${path}/vzdump`, params);
+    await vi.waitFor(async () => {
+      expect((await admin.get<{ lock?: string }>(`${path}/qemu/301/config`)).lock).toBe('backup');
+    }, soon);
+    await admin.run('POST', `${path}/qemu/302/migrate`, { target: 'pve2' });
+    expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
+    const backups = (node: string, vmid: number) =>
+      admin.get<Row[]>(`${node}/storage/local/content`, { content: 'backup', vmid });
+    expect(await backups(path, 301)).toHaveLength(1);
+    await vi.waitFor(async () => expect(await backups(there, 302)).toMatchObject([{ protected: 1 }]), soon);
+  });
+
+  test('hears within 5 s that a node is gone, and why its calls fail', async () => {
+    await far.kill('daemon');
+    const begin = performance.now();
+    const isShown = async () => {
+      const rows = await admin.get<Row[]>('/cluster/resources', { type: 'node' });
+      expect(rows).toContainEqual(
+        expect.objectContaining({ id: 'node/pve2', status: 'offline', reason: 'stopped' }),
+      );
+    };
+    await vi.waitFor(isShown, { timeout: 5000, interval: 50 });
+    expect(performance.now() - begin).toBeLessThan(5000);
+    const answer = await admin.answer('GET', '/nodes/pve2/status');
+    expect([answer.status, answer.reason]).toEqual([595, expect.stringContaining('cannot be reached')]);
+  });
+});

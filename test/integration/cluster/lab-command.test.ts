@@ -1,0 +1,74 @@
+/** `./ryokan lab`: the cluster that people make to try things, from its first to its last command. */
+import { existsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test, vi } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { formOf, HttpClient } from '../../support/node/http-client.ts';
+import { projectRoot } from '../../support/node/node.ts';
+
+interface Status {
+  readonly password: string;
+  readonly nodes: readonly { name: string; url: string; data: string; state: string }[];
+}
+
+const program = join(projectRoot, 'ryokan');
+const data = join(tmpdir(), `ryl-${process.pid}`);
+const lab = async (...words: string[]) =>
+  (await run(program, ['lab', ...words, '--data', data], { timeout: 120_000 })).stdout;
+const status = async () => JSON.parse(await lab('status', '--output-format', 'json')) as Status;
+const soon = { timeout: 20_000, interval: 250 };
+
+afterAll(async () => {
+  if (existsSync(data)) await lab('down');
+});
+
+/** The nodes that a node sees, by its API. */
+async function seenBy(node: string): Promise<string[]> {
+  const folder = join(data, node);
+  const words = ['pvesh', 'get', '/cluster/status', '--output-format', 'json', '--data', folder];
+  const rows = JSON.parse((await run(program, words)).stdout) as { name: string; online?: number }[];
+  return rows.flatMap(({ name, online }) => (online === 1 ? name : []));
+}
+
+test('a lab is made, a node cut off and connected again, one switched off and on, and all removed', async () => {
+  await lab('up');
+  const { password, nodes } = await status();
+  expect(password).toMatch(/^\S{8,}$/);
+  expect(nodes.map(({ name, state }) => `${name} ${state}`)).toEqual([
+    'pve1 running',
+    'pve2 running',
+    'pve3 running',
+  ]);
+  // The password is that of the first node; those that the others made for themselves are gone.
+  const body = formOf({ username: 'admin@pve', password });
+  for (const { url } of nodes) {
+    const client = new HttpClient(url);
+    const headers = { 'Content-Type': 'application/x-www-form-urlencoded' };
+    const login = await client.send('/api2/json/access/ticket', { method: 'POST', body, headers });
+    expect(login.status).toBe(200);
+    client.close();
+  }
+  expect(nodes.map((node) => existsSync(join(node.data, 'initial-admin-password')))).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  await vi.waitFor(async () => expect(await seenBy('pve1')).toEqual(['pve1', 'pve2', 'pve3']), soon);
+
+  await lab('cut', 'pve2');
+  expect((await status()).nodes[1]?.state).toBe('cut');
+  await vi.waitFor(async () => expect(await seenBy('pve1')).toEqual(['pve1', 'pve3']), soon);
+  await lab('heal', 'pve2');
+  await vi.waitFor(async () => expect(await seenBy('pve1')).toEqual(['pve1', 'pve2', 'pve3']), soon);
+
+  await lab('kill', 'pve3');
+  expect((await status()).nodes[2]?.state).toBe('off');
+  await expect(lab('cut', 'pve3')).rejects.toThrow('pve3 is off');
+  await lab('start', 'pve3');
+  expect((await status()).nodes[2]?.state).toBe('running');
+
+  await lab('down');
+  expect(existsSync(data)).toBe(false);
+  await expect(status()).rejects.toThrow('there is no lab');
+});

@@ -1,0 +1,138 @@
+import { spawn } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { clusterTls } from '../../../packages/server/src/cluster/pki/cluster-certificates.ts';
+import { EtcdClient } from '../../../packages/server/src/config-store/etcd/client.ts';
+import { dataPaths } from '../../../packages/server/src/host/paths.ts';
+import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
+import { signalProcess, waitForExit } from '../../../packages/server/src/host/process/terminate.ts';
+import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { projectRoot } from '../../support/node/node.ts';
+
+const soon = { timeout: 40_000, interval: 250 };
+
+interface Standing {
+  readonly state: string;
+  readonly behind: readonly string[];
+  readonly witness?: { readonly name: string; readonly votes: number; readonly online: number };
+}
+
+const standing = (node: ClusterNode) => node.get<Standing>('/cluster/config/standing');
+
+interface JoinToken {
+  readonly token: string;
+  readonly hostname: string;
+  readonly fingerprint: string;
+}
+
+/** Whether etcd at `node` lets in who has this data folder. */
+async function mayRead(data: string, node: ClusterNode): Promise<boolean> {
+  const client = new EtcdClient([`https://${node.address}:2379`], clusterTls(dataPaths(data)));
+  try {
+    const key = Buffer.from('/ryokan/generation').toString('base64');
+    await client.request('/v3/kv/range', { key }, Date.now() + 2000);
+    return true;
+  } catch {
+    return false;
+  } finally {
+    client.close();
+  }
+}
+
+describe('members come and go', () => {
+  const nodes = clusterNodes(2);
+  const [first, second] = nodes as [ClusterNode, ClusterNode];
+  const witnessData = mkdtempSync(join(tmpdir(), 'ryokan-witness-'));
+
+  beforeAll(async () => {
+    for (const node of nodes) await node.up();
+  });
+  afterAll(async () => {
+    await Promise.all(nodes.map((node) => node.stop()));
+    for (const name of ['witness', 'etcd']) {
+      const one = readPidFile(join(witnessData, 'run', `${name}.pid`));
+      if (!one) continue;
+      signalProcess(one, 'SIGKILL');
+      await waitForExit(one, 10_000);
+    }
+    rmSync(witnessData, { recursive: true, force: true });
+  });
+
+  test('conflicts are listed, then resolved; what does not conflict is merged', async () => {
+    await first.cli('qm', 'create', '100', '--name', 'first', '--memory', '32');
+    await second.cli('qm', 'create', '100', '--name', 'second', '--memory', '32', '--scsi0', 'local:0.01');
+    await second.cli('pveum', 'user', 'add', 'bob@pve');
+    await first.cli('pvecm', 'create', 'test');
+    await expect(joinCluster(second, first)).rejects.toThrow("VMID 100 (second) is in use on node 'pve1'");
+    expect((await standing(second)).state).toBe('alone');
+    const { hostname, fingerprint, token } = JSON.parse(
+      await first.cli('pvecm', 'token', '--output-format', 'json'),
+    ) as JoinToken;
+    const login = ['--fingerprint', fingerprint, '--join-token', token];
+    await second.cli('pvecm', 'add', hostname, ...login, '--resolve', '1');
+    const config = await second.cli('qm', 'config', '101');
+    expect(config).toContain('name: second');
+    expect(config).toContain('local:101/vm-101-disk-0');
+    expect(await first.cli('pveum', 'user', 'list')).toContain('bob@pve');
+    await vi.waitFor(async () => expect((await standing(first)).behind).toEqual([]), soon);
+  });
+
+  test('a removed node has no access any more, says so, and runs alone with its guests', async () => {
+    const copy = mkdtempSync(join(tmpdir(), 'ryokan-stolen-'));
+    try {
+      cpSync(join(second.data, 'pki'), join(copy, 'pki'), { recursive: true });
+      expect(await mayRead(copy, first)).toBe(true);
+      await first.cli('pvecm', 'delnode', 'pve2');
+      expect(await mayRead(copy, first)).toBe(false);
+    } finally {
+      rmSync(copy, { recursive: true, force: true });
+    }
+    await vi.waitFor(async () => expect((await standing(second)).state).toBe('removed'), soon);
+    await expect(second.cli('pvecm', 'status')).rejects.toThrow('pvecm leave');
+    await expect(second.cli('qm', 'set', '101', '--memory', '64')).rejects.toThrow('was removed');
+    await second.cli('pvecm', 'leave');
+    expect((await standing(second)).state).toBe('alone');
+    const list = await second.cli('qm', 'list');
+    expect(list).toContain('second');
+    expect(list).not.toContain('first');
+    await second.cli('qm', 'set', '101', '--memory', '64');
+  });
+
+  test('it joins again under its old name, without a new installation', async () => {
+    await joinCluster(second, first);
+    expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');
+    await vi.waitFor(async () => expect(await first.cli('pvecm', 'nodes')).toContain('pve2'), soon);
+  });
+
+  test('it leaves and comes back at once, in processes that knew its former certificates', async () => {
+    await second.cli('pvecm', 'leave');
+    await joinCluster(second, first);
+    expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');
+    await vi.waitFor(async () => expect((await standing(first)).behind).toEqual([]), soon);
+  });
+
+  test('a witness gives the third vote, and either node may fail', async () => {
+    const text = await first.cli('pvecm', 'qdevice', 'setup');
+    const [, hostname = '', fingerprint = ''] = /witness (\S+) --fingerprint (\S+)/.exec(text) ?? [];
+    const token = /hour:\s+(\S+)/.exec(text)?.[1] ?? '';
+    const address = first.address.replace(/\.\d+$/, '.9');
+    const args = ['witness', hostname, '--fingerprint', fingerprint, '--join-token', token, '--detach'];
+    const place = ['--data', witnessData, '--address', address, '--name', 'nas'];
+    const child = spawn(join(projectRoot, 'ryokan'), [...args, ...place], { stdio: 'inherit' });
+    expect(await new Promise((resolve) => child.once('exit', resolve))).toBe(0);
+    await vi.waitFor(
+      async () => expect((await standing(first)).witness).toMatchObject({ votes: 1, online: 1 }),
+      soon,
+    );
+    const voters = async () =>
+      (await second.get<{ started: number }[]>('/cluster/config/voters')).filter(({ started }) => started)
+        .length;
+    await vi.waitFor(async () => expect(await voters()).toBe(3), soon);
+    await first.kill('daemon');
+    await first.kill('etcd');
+    await vi.waitFor(() => second.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'ja'), soon);
+    await first.up();
+  });
+});

@@ -1,0 +1,103 @@
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
+
+const soon = { timeout: 20_000, interval: 100 };
+
+describe('a container moves to another node', () => {
+  const nodes = clusterNodes(2);
+  const [first, second] = nodes as [ClusterNode, ClusterNode];
+  const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
+  const inside = async (node: ClusterNode, command: string): Promise<string> => {
+    const name = ['--name', '100', '--lxcpath', join(node.data, 'run/lxc'), '--clear-env'];
+    return (await run('lxc-attach', [...name, '--', '/bin/sh', '-c', command])).stdout.trim();
+  };
+  const volumesOn = async (node: ClusterNode) =>
+    (await node.cli('pvesm', 'list', 'local')).match(/vm-100-disk-\d+/g) ?? [];
+
+  beforeAll(async () => {
+    chmodSync(shared, 0o755);
+    for (const node of nodes) await node.up();
+    await first.cli('pvecm', 'create', 'test');
+    await joinCluster(second, first);
+    const options = ['--path', shared, '--shared', '1', '--content', 'rootdir'];
+    await first.cli('pvesm', 'add', 'dir', 'shared', ...options);
+    const cache = join(first.data, 'storage/template/cache');
+    mkdirSync(cache, { recursive: true });
+    await writeBusyboxTemplate(join(cache, 'busybox.tar.gz'));
+    const volumes = ['--rootfs', 'local:0.1', '--mp0', 'local:0.1,mp=/data'];
+    await first.cli('pct', 'create', '100', 'local:vztmpl/busybox.tar.gz', ...volumes, '--unprivileged', '1');
+    await first.cli('pct', 'start', '100');
+  });
+  afterAll(async () => {
+    for (const node of nodes) await node.cli('pct', 'stop', '100').catch(() => {});
+    await Promise.all(nodes.map((node) => node.stop()));
+    rmSync(shared, { recursive: true, force: true });
+  });
+
+  test('with its local volumes, which are copied while it runs', async () => {
+    await expect(first.cli('pct', 'migrate', '100', 'pve2')).rejects.toThrow(
+      "can't migrate running container without --online or --restart",
+    );
+    await inside(first, 'echo kept > /data/file; ln /data/file /data/twin');
+    const log = await first.cli('pct', 'migrate', '100', 'pve2', '--restart', '1');
+    expect(log).toContain("CT 100 is on node 'pve2'");
+    expect(log).toMatch(/the container was down for \d{2,4} ms/);
+    expect(await second.cli('pct', 'status', '100')).toBe('status: running\n');
+    expect(await second.cli('pct', 'config', '100')).not.toContain('lock:');
+    expect(await inside(second, 'cat /data/twin; stat -c "%U %h" /data/file; cat /starts')).toBe(
+      'kept\nroot 2\nstarted\nstarted',
+    );
+    expect(await volumesOn(first)).toEqual([]);
+    expect(await volumesOn(second)).toHaveLength(2);
+  });
+
+  test.each(['pve1', 'pve2'])('it runs on where it is when the task on %s is stopped', async (node) => {
+    await inside(second, 'dd if=/dev/urandom of=/data/big bs=1M count=20');
+    const moving = second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1', '--bwlimit', '100');
+    moving.catch(() => {});
+    await vi.waitFor(async () => expect(await volumesOn(first)).toHaveLength(2), soon);
+    const list = ['get', `/nodes/${node}/tasks`, '--source', 'active', '--output-format', 'json'];
+    const [task] = JSON.parse(await second.cli('pvesh', ...list)) as { upid: string }[];
+    await second.cli('pvesh', 'delete', `/nodes/${node}/tasks/${task?.upid}`);
+    await expect(moving).rejects.toThrow();
+    expect(await second.cli('pct', 'status', '100')).toBe('status: running\n');
+    expect(await inside(second, 'cat /starts')).toBe('started\nstarted');
+    await vi.waitFor(async () => expect(await volumesOn(first)).toEqual([]), soon);
+    await vi.waitFor(
+      async () => expect(await second.cli('pct', 'config', '100')).not.toContain('lock:'),
+      soon,
+    );
+  });
+
+  test('it comes back and runs when it does not start there', async () => {
+    const snippets = join(second.data, 'storage/snippets');
+    mkdirSync(snippets, { recursive: true });
+    writeFileSync(join(snippets, 'hook.sh'), '#!/bin/sh\nexit 0\n', { mode: 0o755 });
+    await second.cli('pvesm', 'set', 'local', '--content', 'images,rootdir,vztmpl,snippets');
+    await second.cli('pct', 'set', '100', '--hookscript', 'local:snippets/hook.sh');
+    await expect(second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1')).rejects.toThrow('hook.sh');
+    await vi.waitFor(
+      async () => expect(await second.cli('pct', 'status', '100')).toBe('status: running\n'),
+      soon,
+    );
+    expect(await second.cli('pct', 'config', '100')).not.toContain('lock:');
+    expect(await volumesOn(first)).toEqual([]);
+    await second.cli('pct', 'set', '100', '--delete', 'hookscript');
+  });
+
+  test('without a copy on a shared storage, also while it is down', async () => {
+    await second.cli('pct', 'shutdown', '100');
+    for (const volume of ['rootfs', 'mp0'])
+      await second.cli('pct', 'move-volume', '100', volume, 'shared', '--delete', '1');
+    expect(await second.cli('pct', 'migrate', '100', 'pve1')).not.toContain('copied');
+    await first.cli('pct', 'start', '100');
+    await first.cli('pct', 'migrate', '100', 'pve2', '--restart', '1');
+    expect(await inside(second, 'cat /data/twin')).toBe('kept');
+    expect(existsSync(join(first.data, 'run/lxc/100.pid'))).toBe(false);
+  });
+});

@@ -1,0 +1,193 @@
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { endRecord, recordHead } from '../../../packages/server/src/replication/increment.ts';
+import type { Replica } from '../../../packages/server/src/replication/target/replica.ts';
+import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+
+const soon = { timeout: 30_000, interval: 200 };
+
+describe('a copy of a VM on another node', () => {
+  const nodes = clusterNodes(2);
+  const [first, second] = nodes as [ClusterNode, ClusterNode];
+  const images = (node: ClusterNode) => join(node.data, 'storage/images/100');
+  /** As the guest would. */
+  const write = (pattern: string, node = first) => {
+    const path = `/nodes/${node.name}/qemu/100/monitor`;
+    return node.cli('pvesh', 'create', path, '--command', `qemu-io -d scsi0 "${pattern}"`);
+  };
+  const replicate = () => first.cli('pvesr', 'schedule-now', '100-0');
+  /** Both disks as the same bytes; QEMU has one of them open. */
+  const expectSame = async () => {
+    const disks = readdirSync(images(first));
+    expect(readdirSync(images(second)).sort()).toEqual(disks.sort());
+    for (const disk of disks)
+      await run('qemu-img', ['compare', '-U', join(images(first), disk), join(images(second), disk)]);
+  };
+
+  beforeAll(async () => {
+    for (const node of nodes) await node.up();
+    await first.cli('pvecm', 'create', 'test');
+    await joinCluster(second, first);
+    const disks = ['--scsi0', 'local:1', '--scsi1', 'local:1,format=raw'];
+    await first.cli('qm', 'create', '100', '--memory', '64', ...disks);
+    await first.cli('qm', 'start', '100');
+  });
+  afterAll(async () => {
+    for (const node of nodes) await node.cli('qm', 'stop', '100').catch(() => {});
+    await Promise.all(nodes.map((node) => node.stop()));
+  });
+
+  test('is made whole, and gets only what has changed from then on', async () => {
+    await write('write -P 0xab 10M 3M');
+    await first.cli('pvesr', 'create-local-job', '100-0', 'pve2', '--schedule', 'sun 03:00');
+    await vi.waitFor(
+      async () => expect(await first.cli('pvesr', 'status')).toMatch(/100-0 +Yes +\S+ +\d.* OK$/m),
+      soon,
+    );
+    await vi.waitFor(() => expectSame(), soon);
+    await write('write -P 0xcd 100M 64k');
+    expect(await replicate()).toContain('scsi0: sent 64.00 KiB');
+    await expectSame();
+    expect(existsSync(join(second.data, 'replication/100-0/increment'))).toBe(false);
+    expect(await replicate()).toContain('scsi0: sent 0 B');
+  });
+
+  test('is where the VM migrates to, and then is made on the node that it comes from', async () => {
+    for (const [from, to] of [[first, second] as const, [second, first] as const]) {
+      await write('write -P 0x11 300M 64k', from);
+      await from.cli('qm', 'migrate', '100', to.name, '--online', '1');
+      expect(await to.cli('qm', 'status', '100')).toBe('status: running\n');
+      expect(await to.cli('pvesr', 'list')).toContain(`local/${from.name}`);
+      await write('write -P 0x22 400M 64k', to);
+      expect(await to.cli('pvesr', 'schedule-now', '100-0')).toContain('scsi0: sent 64.00 KiB');
+      await expectSame();
+    }
+  });
+
+  test('is compared when QEMU has been started anew, and left alone while nothing changes', async () => {
+    await first.cli('qm', 'stop', '100');
+    await first.cli('qm', 'start', '100');
+    await write('write -P 0xef 200M 64k');
+    expect(await replicate()).toContain('scsi0: sent 1.00 MiB');
+    await expectSame();
+    await first.cli('qm', 'stop', '100');
+    await replicate();
+    expect(await replicate()).toContain('has not changed');
+  });
+
+  test('gets what was stored whole before its node failed', async () => {
+    await first.cli('qm', 'start', '100');
+    await replicate();
+    const folder = join(second.data, 'replication/100-0');
+    const { volumes } = JSON.parse(readFileSync(join(folder, 'replica.json'), 'utf8')) as Replica;
+    const data = Buffer.alloc(64 * 1024, 0x77);
+    const record = { disk: 0, offset: 500 * 1024 ** 2, length: data.length, data };
+    writeFileSync(join(folder, 'increment'), Buffer.concat([recordHead(record), data, endRecord()]));
+    writeFileSync(join(folder, 'increment.json'), JSON.stringify({ moment: 'a', volumes }));
+    await replicate();
+    expect(existsSync(join(folder, 'increment'))).toBe(false);
+    const copy = (await second.cli('pvesm', 'path', volumes[0] ?? '')).trim();
+    await run('qemu-io', ['-r', '-c', 'read -P 0x77 500M 64k', copy]);
+  });
+
+  test('goes with its job', async () => {
+    expect(await first.cli('pvesr', 'list')).toMatch(/^100-0 +local\/pve2 +sun 03:00 +- +yes$/m);
+    await first.cli('pvesr', 'delete', '100-0');
+    await vi.waitFor(async () => expect(await first.cli('pvesr', 'list')).not.toContain('100-0'), soon);
+    expect(existsSync(images(second)) ? readdirSync(images(second)) : []).toEqual([]);
+    expect(readdirSync(images(first))).toHaveLength(2);
+  });
+
+  describe('with snapshots, of a linked clone', () => {
+    const image = (node: ClusterNode) => join(node.data, 'storage/images/200/vm-200-disk-0.qcow2');
+    const job = (node: ClusterNode) => node.cli('pvesr', 'schedule-now', '200-0');
+    const fill = (pattern: string, node = first) => {
+      const path = `/nodes/${node.name}/qemu/200/monitor`;
+      return node.cli('pvesh', 'create', path, '--command', `qemu-io -d scsi0 "${pattern}"`);
+    };
+    /** Of the disk in a snapshot, or as it is now. */
+    const checksum = async (node: ClusterNode, snapshot?: string) => {
+      const raw = join(node.data, 'state.raw');
+      const state = snapshot === undefined ? [] : ['-l', `snapshot.name=${snapshot}`];
+      await run('qemu-img', ['convert', '-U', ...state, '-f', 'qcow2', '-O', 'raw', image(node), raw]);
+      const digest = createHash('sha256').update(readFileSync(raw)).digest('hex');
+      rmSync(raw);
+      return digest;
+    };
+    const config = (node: ClusterNode) => node.cli('qm', 'config', '200');
+    const sums: Record<string, string> = {};
+
+    test('has their contents, also of those that were taken between two runs', async () => {
+      await first.cli('qm', 'create', '900', '--memory', '32', '--scsi0', 'local:0.0625');
+      const base = (await first.cli('pvesm', 'path', 'local:900/vm-900-disk-0.qcow2')).trim();
+      await run('qemu-io', ['-c', 'write -P 0x99 0 8M', base]);
+      await first.cli('qm', 'template', '900');
+      await first.cli('qm', 'clone', '900', '200');
+      expect(await config(first)).toContain('local:900/base-900-disk-0.qcow2/200/vm-200-disk-0.qcow2');
+      await first.cli('qm', 'start', '200');
+      await fill('write -P 1 4M 1M');
+      await first.cli('qm', 'snapshot', '200', 'one');
+      await first.cli('qm', 'snapshot', '200', 'gone');
+      await fill('write -P 2 5M 1M');
+      await first.cli('pvesr', 'create-local-job', '200-0', 'pve2', '--schedule', 'sun 03:00');
+      await job(first);
+      await first.cli('qm', 'delsnapshot', '200', 'gone');
+      await fill('write -P 3 4M 2M');
+      await first.cli('qm', 'snapshot', '200', 'two', '--vmstate', '1');
+      await fill('write -P 4 20M 64k');
+      expect(await job(first)).toMatch(/scsi0@two: sent 2\.00 MiB.*scsi0: sent 64\.00 KiB/s);
+      for (const state of ['one', 'two', undefined]) {
+        sums[state ?? 'now'] = await checksum(first, state);
+        expect(await checksum(second, state)).toBe(sums[state ?? 'now']);
+      }
+      expect(new Set(Object.values(sums)).size).toBe(3);
+      const { stdout } = await run('qemu-img', ['info', '-U', image(second)]);
+      expect(stdout).not.toMatch(/gone|backing file/);
+    });
+
+    test('moves there while it runs, rolls back there, and is copied back', async () => {
+      await first.cli('qm', 'migrate', '200', 'pve2', '--online', '1');
+      expect(await config(second)).toContain('scsi0: local:200/vm-200-disk-0.qcow2');
+      await second.cli('qm', 'rollback', '200', 'two');
+      expect(await second.cli('qm', 'status', '200')).toBe('status: running\n');
+      for (const state of ['one', 'two']) expect(await checksum(second, state)).toBe(sums[state]);
+      expect(await checksum(second)).toBe(sums.two);
+      await fill('write -P 5 30M 64k', second);
+      expect(await job(second)).not.toContain('@');
+      sums.now = await checksum(second);
+      for (const state of ['one', 'two']) expect(await checksum(first, state)).toBe(sums[state]);
+      expect(await checksum(first)).toBe(sums.now);
+    });
+
+    test('is made for a single migration where disks cannot travel with their snapshots', async () => {
+      await first.cli('qm', 'create', '300', '--memory', '32', '--scsi0', 'local:0.0625');
+      await first.cli('qm', 'start', '300');
+      await first.cli('qm', 'snapshot', '300', 'kept');
+      const migrate = ['qm', 'migrate', '300', 'pve2', '--online', '1'];
+      await expect(first.cli(...migrate)).rejects.toThrow('with-local-disks');
+      await first.cli(...migrate, '--with-local-disks', '1');
+      await vi.waitFor(async () => expect(await first.cli('pvesr', 'list')).not.toContain('300-'), soon);
+      expect(existsSync(join(first.data, 'storage/images/300'))).toBe(false);
+      expect(existsSync(join(second.data, 'replication/300-0'))).toBe(false);
+      await second.cli('qm', 'rollback', '300', 'kept');
+      await second.cli('qm', 'destroy', '300');
+    });
+
+    test('goes on after a failure, without what was not copied', async () => {
+      await second.cli('qm', 'snapshot', '200', 'late');
+      await second.cli('qm', 'stop', '200');
+      // Its etcd goes on: two nodes alone have no quorum.
+      await second.kill('daemon');
+      const recovered = await first.cli('pvecm', 'recover-guests', 'pve2', '--powered-off', '1');
+      expect(recovered).toContain("Snapshot 'late' of VM 200 was taken after the last replication");
+      expect(await first.cli('qm', 'listsnapshot', '200')).toMatch(/one.*two.*current/s);
+      expect(await config(first)).toContain('local:900/base-900-disk-0.qcow2/200/vm-200-disk-0.qcow2');
+      expect(await checksum(first)).toBe(sums.now);
+      await first.cli('qm', 'rollback', '200', 'one');
+      expect(await checksum(first)).toBe(sums.one);
+    });
+  });
+});

@@ -1,0 +1,168 @@
+import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { qmp } from '../../support/vm/qmp.ts';
+
+const soon = { timeout: 20_000, interval: 100 };
+
+describe('a VM moves to another node', () => {
+  const nodes = clusterNodes(2);
+  const [first, second] = nodes as [ClusterNode, ClusterNode];
+  const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
+
+  beforeAll(async () => {
+    chmodSync(shared, 0o755);
+    for (const node of nodes) await node.up();
+    await first.cli('pvecm', 'create', 'test');
+    await joinCluster(second, first);
+    const options = ['--path', shared, '--shared', '1', '--content', 'images'];
+    await first.cli('pvesm', 'add', 'dir', 'shared', ...options);
+  });
+  afterAll(async () => {
+    for (const node of nodes) await node.cli('qm', 'stop', '100').catch(() => {});
+    await Promise.all(nodes.map((node) => node.stop()));
+    rmSync(shared, { recursive: true, force: true });
+  });
+
+  test('while it runs, on a shared storage', async () => {
+    await first.cli('qm', 'create', '100', '--memory', '64', '--scsi0', 'shared:1', '--name', 'mover');
+    await first.cli('qm', 'start', '100');
+    await expect(first.cli('qm', 'migrate', '100', 'pve2')).rejects.toThrow('Use online migration');
+    await expect(first.cli('qm', 'migrate', '100', 'pve9')).rejects.toThrow("no such node 'pve9'");
+    expect(await first.cli('qm', 'migrate', '100', 'pve2', '--online', '1')).toContain("on node 'pve2'");
+    expect(await second.cli('qm', 'status', '100')).toBe('status: running\n');
+    expect(await second.cli('qm', 'config', '100')).not.toContain('lock:');
+    expect(await first.cli('qm', 'list')).not.toContain('mover');
+    // Its memory can be saved there, too.
+    await second.cli('qm', 'suspend', '100', '--todisk', '1');
+    await second.cli('qm', 'start', '100');
+  });
+
+  /** Migrates VM 100 from pve2 slowly, and stops the task of a node once `isReady` does not throw. */
+  async function stopOnTheWay(
+    node: string,
+    options: readonly string[],
+    isReady: () => Promise<void>,
+  ): Promise<void> {
+    const slowly = ['--online', '1', '--bwlimit', '1', ...options];
+    const moving = second.cli('qm', 'migrate', '100', 'pve1', ...slowly);
+    moving.catch(() => {});
+    const upid = await vi.waitFor(async () => {
+      const list = ['get', `/nodes/${node}/tasks`, '--source', 'active', '--output-format', 'json'];
+      const tasks = JSON.parse(await second.cli('pvesh', ...list)) as { upid: string }[];
+      expect(tasks).toHaveLength(1);
+      return tasks[0]?.upid ?? '';
+    }, soon);
+    await vi.waitFor(isReady, soon);
+    await second.cli('pvesh', 'delete', `/nodes/${node}/tasks/${upid}`);
+    await expect(moving).rejects.toThrow();
+  }
+
+  test.each(['pve1', 'pve2'])('it stays where it is when the task on %s is stopped', async (node) => {
+    let backup: Promise<string> | undefined;
+    await stopOnTheWay(node, [], async () => {
+      expect(await second.cli('qm', 'config', '100')).toContain('lock: migrate');
+      if (node === 'pve1') return;
+      backup ??= second.cli('vzdump', '100');
+      expect(logOf(second, 'vzdump')).toContain('is being migrated; its backup waits');
+    });
+    if (backup) expect(await backup).toContain('Finished Backup of VM 100');
+    expect(await second.cli('qm', 'status', '100')).toBe('status: running\n');
+    expect(await second.cli('qm', 'config', '100')).not.toContain('lock:');
+    await vi.waitFor(() => expect(existsSync(join(first.data, 'run/qemu/100.pid'))).toBe(false), soon);
+  });
+
+  test('one that moves before its turn in a backup run is backed up by its new node', async () => {
+    await second.cli('qm', 'create', '104', '--memory', '64');
+    await onDisk(second, 100, 'scsi0', 'write');
+    const backup = second.cli('vzdump', '100,104', '--bwlimit', '800');
+    await vi.waitFor(
+      async () => expect(await second.cli('qm', 'config', '100')).toContain('lock: backup'),
+      soon,
+    );
+    await second.cli('qm', 'migrate', '104', 'pve1');
+    expect(await backup).toContain("guest 104 was migrated before its turn: node 'pve1' backs it up");
+    await vi.waitFor(
+      async () => expect(await first.cli('pvesm', 'list', 'local')).toContain('vzdump-qemu-104'),
+      soon,
+    );
+  });
+
+  test('with local disks, and back again while it is shut down', async () => {
+    await second.cli('qm', 'stop', '100');
+    await second.cli('qm', 'set', '100', '--scsi1', 'local:1');
+    await second.cli('qm', 'start', '100');
+    const online = ['--online', '1', '--with-local-disks', '1'];
+    const move = ['qm', 'migrate', '100', 'pve1'];
+    await expect(second.cli(...move, '--online', '1')).rejects.toThrow('with-local-disks');
+    await onDisk(second, 100, 'scsi1', 'write');
+    const copies = () => first.cli('pvesm', 'list', 'local');
+    await stopOnTheWay('pve2', ['--with-local-disks', '1'], async () =>
+      expect(await copies()).toContain('vm-100'),
+    );
+    expect(await second.cli('qm', 'status', '100')).toBe('status: running\n');
+    await vi.waitFor(async () => expect(await copies()).not.toContain('vm-100'), soon);
+    await second.cli(...move, ...online);
+    expect(await first.cli('qm', 'status', '100')).toBe('status: running\n');
+    await onDisk(first, 100, 'scsi1', 'read');
+    expect(await first.cli('pvesm', 'list', 'local')).toContain('vm-100');
+    expect(await second.cli('pvesm', 'list', 'local')).not.toContain('vm-100');
+    await first.cli('qm', 'stop', '100');
+    await first.cli('qm', 'set', '100', '--net0', 'virtio,bridge=vmbr77');
+    await expect(first.cli('qm', 'migrate', '100', 'pve2')).rejects.toThrow('bridges of the guest: vmbr77');
+    await first.cli('qm', 'set', '100', '--delete', 'net0');
+    await first.cli('qm', 'migrate', '100', 'pve2');
+    expect(await first.cli('pvesm', 'list', 'local')).not.toContain('vm-100');
+    await second.cli('qm', 'start', '100');
+  });
+
+  test('with an encrypted disk, which stays encrypted', async () => {
+    await second.cli('qm', 'stop', '100');
+    await second.cli('qm', 'create', '101', '--memory', '64', '--scsi0', 'local:0.015625,format=luks');
+    await second.cli('qm', 'start', '101');
+    await onDisk(second, 101, 'scsi0', 'write');
+    await second.cli('qm', 'migrate', '101', 'pve1', '--online', '1', '--with-local-disks', '1');
+    expect(await first.cli('qm', 'config', '101')).toMatch(/scsi0: local:101\/vm-101-disk-\d\.luks/);
+    await onDisk(first, 101, 'scsi0', 'read');
+    await first.cli('qm', 'stop', '101');
+    await first.cli('qm', 'migrate', '101', 'pve2');
+    await second.cli('qm', 'start', '101');
+    await onDisk(second, 101, 'scsi0', 'read');
+    await second.cli('qm', 'stop', '101');
+  });
+
+  test('with its snapshots and their memory, while it is shut down', async () => {
+    const disk = ['--scsi0', 'local:0.1,format=qcow2'];
+    await first.cli('qm', 'create', '102', '--memory', '64', ...disk);
+    await first.cli('qm', 'start', '102');
+    await first.cli('qm', 'snapshot', '102', 'before', '--vmstate', '1');
+    await first.cli('qm', 'stop', '102');
+    await first.cli('qm', 'migrate', '102', 'pve2');
+    expect(await first.cli('pvesm', 'list', 'local')).not.toContain('vm-102');
+    await second.cli('qm', 'rollback', '102', 'before');
+    expect(await second.cli('qm', 'status', '102')).toBe('status: running\n');
+    await second.cli('qm', 'stop', '102');
+  });
+});
+
+/** What the tasks of a type have logged on a node. */
+function logOf({ data }: ClusterNode, type: string): string {
+  const folder = join(data, 'log/tasks');
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+  const own = names.filter((name) => name.includes(`:${type}:`) && !name.endsWith('.texts'));
+  return own.map((name) => readFileSync(join(folder, name), 'utf8')).join('');
+}
+
+/** Writes to a disk of the running guest, or demands what was written. */
+async function onDisk(
+  { data }: ClusterNode,
+  vmid: number,
+  disk: string,
+  action: 'read' | 'write',
+): Promise<void> {
+  const command = { 'command-line': `qemu-io -d ${disk} "${action} -P 0x41 1M 4M"` };
+  const said = await qmp(join(data, `run/qemu/${vmid}.qmp`), 'human-monitor-command', command);
+  expect(said).not.toMatch(/fail|error|invalid/i);
+}

@@ -1,0 +1,88 @@
+/** Rules of guests in the kernel: put in place, kept when a document is broken, gone with the last guest. */
+import { readFileSync } from 'node:fs';
+import { parsePacket } from '@ryokan/server/network/firewall/packet-log.ts';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Lab, openLab } from '../../support/network/network-lab.ts';
+import { waitFor } from '../../support/node/wait.ts';
+
+let lab: Lab;
+const netDevice = { key: 'net0', ifname: 'tap100i0', mac: 'BC:24:11:00:00:01' };
+const rules = () => lab.inside('node', 'nft', 'list', 'ruleset');
+const write = (path: string, text: string | null) => lab.call('node', 'writeDocument', path, text);
+
+beforeAll(async () => {
+  lab = await openLab();
+  await lab.addNamespace('node');
+  await lab.inside('node', 'nft', 'add', 'table', 'bridge', 'somebody');
+});
+
+afterAll(() => lab.close());
+
+test('nothing is loaded while the datacenter’s firewall is off', async () => {
+  await write('firewall/100.fw', '[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport 8080\n');
+  await lab.call('node', 'guardGuest', 100, [netDevice]);
+  expect(await rules()).not.toContain('tap100i0');
+});
+
+test('switched on, a guest’s network devices have their rules', async () => {
+  await write('firewall/cluster.fw', '[OPTIONS]\nenable: 1\n');
+  await lab.call('node', 'applyFirewall');
+  expect(await rules()).toMatch(/chain tap100i0-in[\s\S]*tcp dport 8080 accept/);
+});
+
+test('a line that means nothing is skipped and named; the others apply, and the guest starts', async () => {
+  await write(
+    'firewall/100.fw',
+    '[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport 90000\nIN ACCEPT -p tcp -dport 8080\n',
+  );
+  expect(await lab.call('node', 'applyFirewall')).toMatchObject({
+    problems: [
+      {
+        vmid: 100,
+        text: expect.objectContaining({ text: expect.stringContaining('firewall/100.fw line 4') }),
+      },
+    ],
+  });
+  expect(await rules()).toContain('tcp dport 8080 accept');
+  await write('firewall/101.fw', '[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -source nobody\n');
+  await lab.call('node', 'guardGuest', 101, [{ ...netDevice, ifname: 'tap101i0' }]);
+  expect(await rules()).toContain('tap101i0-in');
+  await lab.call('node', 'guardGuest', 101, []);
+});
+
+test('rules that somebody has flushed come back', async () => {
+  await lab.inside('node', 'nft', 'flush', 'ruleset');
+  await lab.call('node', 'checkFirewall');
+  expect(await rules()).toContain('tap100i0-in');
+  await lab.inside('node', 'nft', 'add', 'table', 'bridge', 'somebody');
+});
+
+test('the node logs its connections as long as its options say so', async () => {
+  const log = () => readFileSync(`${lab.dataDir}/log/firewall.json`, 'utf8').split('\n');
+  await write('nodes/lab/host.fw', '[OPTIONS]\nlog_nf_conntrack: 1\n');
+  await lab.call('node', 'applyFirewall');
+  await lab.inside('node', 'busybox', 'ping', '-c', '1', '127.0.0.1');
+  const line = await waitFor(() => log().map(parsePacket).find(Boolean), {
+    timeout: 5,
+    what: 'a connection',
+  });
+  expect(line?.text).toMatch(/^0 6 conntrack .* NEW: SRC=127\.0\.0\.1 DST=127\.0\.0\.1 PROTO=ICMP/);
+  await write('nodes/lab/host.fw', null);
+  await lab.call('node', 'applyFirewall');
+  const lines = log().length;
+  await lab.inside('node', 'busybox', 'ping', '-c', '1', '127.0.0.1');
+  expect(log()).toHaveLength(lines);
+});
+
+test('corrected it holds; nothing of it is left after the last guest, and others’ tables stay', async () => {
+  await write('firewall/100.fw', '[OPTIONS]\nenable: 1\npolicy_in: ACCEPT\n');
+  await lab.call('node', 'applyFirewall');
+  expect(await rules()).not.toContain('8080');
+  expect(await rules()).toContain('tap100i0-in');
+  await lab.call('node', 'guardGuest', 100, []);
+  // What is left belongs to the node itself, whose switch is still on.
+  expect(await rules()).not.toContain('tap100i0');
+  await write('firewall/cluster.fw', '[OPTIONS]\nenable: 0\n');
+  await lab.call('node', 'applyFirewall');
+  expect(await lab.inside('node', 'nft', 'list', 'tables')).toBe('table bridge somebody\n');
+});

@@ -1,0 +1,264 @@
+/**
+ * Changes of the host's network on trial, with real traffic: whatever mistake somebody makes, the node is reachable again,
+ * and its guests stay connected.
+ */
+import { once } from 'node:events';
+import { readFile, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
+import { uptime } from '../../../packages/server/src/host/process/procfs.ts';
+import { readTrial } from '../../../packages/server/src/network/host/trial/state.ts';
+import { keepNetwork, NetworkMachine, onePort } from '../../support/network/network-machine.ts';
+import { openPortRelay } from '../../support/network/port-relay.ts';
+import { ApiSession } from '../../support/node/api-session.ts';
+import { waitFor } from '../../support/node/wait.ts';
+
+interface Change {
+  readonly diff: string[];
+  readonly problems: { severity: string; text: string }[];
+  readonly trial?: { phase: string; remaining: number; checks: object[]; log: string[] };
+}
+
+const path = '/nodes/machine/network';
+const code = 'a-code-of-the-browser';
+const node = '198.51.100.10';
+
+let machine: NetworkMachine;
+let admin: ApiSession;
+let original: string;
+
+beforeAll(async () => {
+  machine = await NetworkMachine.create({ ...onePort, packages: ['isc-dhcp-client'] });
+  admin = await machine.startNode();
+  original = await readFile(machine.interfaces, 'utf8');
+}, 120_000);
+afterAll(async () => {
+  admin?.close();
+  await machine?.remove();
+});
+
+const setBridge = (fields: Record<string, string | number>) =>
+  admin.call('PUT', `${path}/vmbr0`, { type: 'bridge', ...fields });
+const apply = (more = {}) =>
+  admin.call<string>('PUT', path, { 'confirmation-code': code, 'revert-after': 5, ...more });
+const change = () => admin.get<Change>(`${path}/pending-change`);
+/** For the message of a test that fails: how far the trial has come. */
+const soFar = (what: string) => () =>
+  `${what}; the trial: ${JSON.stringify(readTrial(`${machine.dataDir}/network-trial`))}`;
+/** Read from the disk: a call made while the node is cut off would wait for its packets to be sent again. */
+const phase = (wanted: string) =>
+  waitFor(async () => (readTrial(`${machine.dataDir}/network-trial`)?.phase === wanted ? true : undefined), {
+    timeout: 45,
+    what: soFar(`the trial to be ${wanted}`),
+  });
+const pings = (address: string) =>
+  machine.outside.run('busybox', 'ping', '-c', '1', '-W', '1', address).then(
+    () => true,
+    () => undefined,
+  );
+const cutOff = () =>
+  waitFor(async () => ((await pings(node)) ? undefined : true), {
+    timeout: 20,
+    what: soFar('the node to be cut off'),
+  });
+const kill = (file: string) => process.kill(readPidFile(`${machine.dataDir}/${file}`)?.pid ?? 0, 'SIGKILL');
+const reaches = (address: string) =>
+  waitFor(() => pings(address), {
+    timeout: 40,
+    every: 200,
+    what: soFar(`an answer of ${address}`),
+  });
+
+test('a change is shown, applied, confirmed without a login, and kept', async () => {
+  await setBridge({ cidr6: '2001:db8::10/64' });
+  const { diff, problems } = await change();
+  expect(diff).toEqual([
+    '+\tbridge-ports-condone-regex ^(tap|veth|fwpr)',
+    '+',
+    '+iface vmbr0 inet6 static',
+    '+\taddress 2001:db8::10/64',
+  ]);
+  expect(problems).toEqual([]);
+  const upid = await apply({ 'revert-after': 30 });
+  await phase('waiting');
+  expect(await readFile(machine.interfaces, 'utf8')).toBe(original);
+  expect(await machine.inside.run('ip', 'address', 'show', 'vmbr0')).toContain('2001:db8::10/64');
+  expect(await machine.outside.pings('198.51.100.20')).toBe(true);
+  const [traffic] = await admin.get<Record<string, string>[]>('/nodes/machine/netstat');
+  expect(traffic).toMatchObject({ vmid: '900', dev: 'net0', in: expect.stringMatching(/^[1-9]\d+$/) });
+  await keepNetwork(admin, code);
+  expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
+  original = await readFile(machine.interfaces, 'utf8');
+  expect(original).toContain('# Management\nauto vmbr0');
+  expect(original).toContain('\taddress 2001:db8::10/64\n');
+  expect((await change()).diff).toEqual([]);
+}, 60_000);
+
+test('a wrong address: the node comes back by itself, and the guest too', async () => {
+  await setBridge({ cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
+  await apply();
+  await cutOff();
+  await Promise.all([reaches(node), reaches('198.51.100.20')]);
+  await phase('reverted');
+  expect(await readFile(machine.interfaces, 'utf8')).toBe(original);
+  // What was tried is there to be corrected.
+  expect((await change()).diff).toContain('+\taddress 203.0.113.10/24');
+  await admin.call('DELETE', path);
+}, 60_000);
+
+test('the port taken out of the bridge, and the daemon killed: the trial ends as announced', async () => {
+  await setBridge({ bridge_ports: 'eno2' });
+  await apply();
+  await cutOff();
+  kill('run/daemon.pid');
+  await Promise.all([reaches(node), reaches('198.51.100.20')]);
+  await phase('reverted');
+  admin.close();
+  admin = await machine.startNode();
+  await admin.call('DELETE', path);
+}, 60_000);
+
+test('a gateway that does not answer cannot be kept', async () => {
+  await setBridge({ gateway: '198.51.100.99' });
+  const upid = await apply({ 'revert-after': 10 });
+  await phase('waiting');
+  await expect(keepNetwork(admin)).rejects.toThrow(/no longer respond.*198\.51\.100\.99/);
+  await admin.call('DELETE', `${path}/pending-change`);
+  expect((await admin.taskEnd(upid)).exitstatus).toMatch(/reverted/);
+  expect(await machine.inside.run('ip', 'route')).toContain('default via 198.51.100.1 ');
+  await admin.call('DELETE', path);
+}, 60_000);
+
+test('the trial killed as well: the next daemon reverts', async () => {
+  await setBridge({ cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
+  await apply({ 'revert-after': 45 });
+  await cutOff();
+  kill('run/daemon.pid');
+  kill('network-trial/pid');
+  admin.close();
+  admin = await machine.startNode();
+  await phase('reverted');
+  await admin.call('DELETE', path);
+}, 60_000);
+
+test('errors are found before anything changes', async () => {
+  await setBridge({ gateway: '192.0.2.1' });
+  await expect(apply()).rejects.toThrow(/gateway 192\.0\.2\.1 is not in the network/);
+  await admin.call('DELETE', path);
+  await expect(apply()).rejects.toThrow('no pending network changes');
+});
+
+test('what a person broke by hand is named, nothing is applied, and the node stays reachable', async () => {
+  const named = async () => (await change()).problems.map(({ text }) => text).join();
+  // ifupdown2 accepts that, as an option of the definition above.
+  await writeFile(machine.interfaces, `${original}ifcae eno2 inet manual\n`);
+  expect(await named()).toMatch(/unknown option 'ifcae'. Did you mean 'iface'/);
+  for (const [broken, complaint] of [
+    [
+      `${original}\niface eno2 inet static\n\taddress\n`,
+      /ifupdown2 does not accept .* invalid syntax 'address'/,
+    ],
+    [`ifcae eno2 inet manual\n${original}`, /Line 1 of .*interfaces.* cannot be parsed: 'ifcae/],
+  ] as const) {
+    await writeFile(machine.interfaces, broken);
+    expect(await named()).toMatch(complaint);
+    await setBridge({ mtu: 1400 });
+    await expect(apply()).rejects.toThrow(complaint);
+    expect(await machine.outside.pings(node)).toBe(true);
+    await admin.call('DELETE', path);
+  }
+  await writeFile(machine.interfaces, original);
+});
+
+test('clients of the public API confirm by asking for the state of the task', async () => {
+  await admin.call('POST', path, { iface: 'vmbr1', type: 'bridge', autostart: 1 });
+  const end = await admin.run('PUT', path);
+  expect(end.log).toContain('the new configuration is kept');
+  expect(await machine.inside.run('ip', '-br', 'link')).toContain('vmbr1');
+}, 60_000);
+
+test('firewall rules of a browser go unless it confirms them over a new connection, also without the daemon', async () => {
+  await admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
+  const browser = new ApiSession(machine.url, { ...admin.headers, 'Ryokan-Confirms': '1' });
+  const block = (dport: number, session = browser) =>
+    session.call('POST', '/nodes/machine/firewall/rules', {
+      ...{ type: 'in', action: 'DROP', proto: 'tcp', dport: String(dport), enable: 1 },
+    });
+  const keep = () => browser.call('PUT', '/nodes/machine/firewall/pending-change');
+  const rules = () => machine.inside.run('nft', 'list', 'ruleset');
+  // Begun before the change, and used for the first time after it.
+  const early = connect(Number(new URL(machine.url).port), '127.0.0.1');
+  await once(early, 'connect');
+  await block(7001);
+  await expect(keep()).rejects.toThrow(/older than the change/);
+  await waitFor(async () => (await rules()).includes('dport 7001'), { timeout: 10, what: 'the new rule' });
+  const secure = connectTls({ socket: early, rejectUnauthorized: false });
+  const headers = Object.entries(browser.headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  secure.write(
+    `PUT /api2/json/nodes/machine/firewall/pending-change HTTP/1.1\r\nHost: machine\r\nContent-Length: 0\r\n${headers.join('')}\r\n`,
+  );
+  expect(String((await once(secure, 'data'))[0])).toMatch(/^HTTP.* older than the change/);
+  secure.destroy();
+  // A revert would take the change of another client along, so that one waits.
+  const other = block(7003, admin);
+  expect(await Promise.race([other, sleep(500, 'it waits')])).toBe('it waits');
+  // The rules are loaded a moment after the answer: each attempt comes over a new connection.
+  await waitFor(
+    () =>
+      keep().then(
+        () => true,
+        () => undefined,
+      ),
+    { timeout: 10, what: 'the rules to be kept' },
+  );
+  await other;
+  await block(7002);
+  await waitFor(async () => (await rules()).includes('dport 7002'), { timeout: 10, what: 'the new rule' });
+  kill('run/daemon.pid');
+  // As if the 30 seconds were over.
+  const file = `${machine.dataDir}/firewall-trial/state.json`;
+  const state = JSON.parse(await readFile(file, 'utf8')) as object;
+  await writeFile(file, JSON.stringify({ ...state, deadline: uptime() - 4 }));
+  await waitFor(async () => !(await rules()).includes('dport 7002'), { timeout: 15, what: 'the old rules' });
+  expect(await rules()).toContain('dport 7001');
+  browser.close();
+  admin.close();
+  admin = await machine.startNode();
+  const left = await admin.get<{ dport: string }[]>('/nodes/machine/firewall/rules');
+  expect(left.map(({ dport }) => dport)).toEqual(['7003', '7001']);
+  await admin.call('PUT', '/cluster/firewall/options', { enable: 0 });
+}, 60_000);
+
+test('an address from DHCP: reverted with its client, and kept by a confirmation at the new address', async () => {
+  const leased = '198.51.100.60';
+  const server = ['--conf-file', '--port=0', '--no-ping', '--leasefile-ro', '--user=root', '--pid-file'];
+  const range = `--dhcp-range=${leased},${leased},1h`;
+  await machine.outside.run('dnsmasq', ...server, '--interface=out0', '--bind-interfaces', range);
+  await setBridge({ method: 'dhcp', delete: 'cidr6' });
+  expect((await change()).diff).toContain('+iface vmbr0 inet dhcp');
+  await apply({ 'revert-after': 45 });
+  await phase('waiting');
+  await reaches(leased);
+  const relay = await openPortRelay(machine.outside, 8006, leased);
+  const there = (headers: ApiSession['headers']) =>
+    new ApiSession(`https://127.0.0.1:${relay.port}`, headers);
+  // Its answer may go with the address.
+  void there(admin.headers)
+    .call('DELETE', `${path}/pending-change`)
+    .catch(() => {});
+  await phase('reverted');
+  await reaches(node);
+  expect(await machine.inside.run('ip', 'address', 'show', 'vmbr0')).not.toContain(leased);
+
+  await apply({ 'revert-after': 45 });
+  await phase('waiting');
+  const stranger = there({});
+  await keepNetwork(stranger, code);
+  stranger.close();
+  await relay.close();
+  expect(await readFile(machine.interfaces, 'utf8')).toContain('iface vmbr0 inet dhcp');
+  expect(await machine.inside.run('ip', 'route')).toContain('default via 198.51.100.1 ');
+}, 90_000);

@@ -1,0 +1,103 @@
+/** A data folder of the release 01b17fb (test/fixtures/old-data) opens whole: nothing is lost, and what was made then still works. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type TOTP, URI } from 'otpauth';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { corrections } from '../../fixtures/old-data/corrections.ts';
+import { takePicture } from '../../fixtures/old-data/picture.ts';
+import { ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+import { type Recorded, readRecorded, unpackOldData } from '../../support/node/old-data.ts';
+import { onSerial } from '../../support/vm/serial-shell.ts';
+
+let root: string;
+let node: TestNode;
+let admin: ApiSession;
+let recorded: Recorded;
+
+beforeAll(async () => {
+  [root, recorded] = await Promise.all([unpackOldData(), readRecorded()]);
+  node = await startNode({ name: 'old1', dataDir: join(root, 'data') });
+  admin = await node.admin();
+});
+afterAll(async () => {
+  // Their control groups carry the recorded name of the node: the next run needs them gone.
+  await admin?.answer('POST', `${node.path}/lxc/200/status/stop`);
+  await node?.stop();
+  if (root) await rm(root, { recursive: true, force: true });
+});
+
+const vm = (vmid: number, rest: string) => `${node.path}/qemu/${vmid}${rest}`;
+const shows = (vmid: number, text: RegExp) =>
+  onSerial(node.guestSocket(vmid, 'serial0'), text, { timeout: 60 });
+
+test('every answer has what it had; it may have more', async () => {
+  const now = await takePicture(admin, Object.keys(recorded.picture), root);
+  for (const [path, before] of Object.entries(recorded.picture)) {
+    expect.soft(now[path], path).toEqual(atLeast(corrections[path] ?? before));
+  }
+});
+
+/** Lists have the same length; objects may have gained fields. */
+function atLeast(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(atLeast);
+  if (typeof value !== 'object' || value === null) return value;
+  const fields = Object.entries(value).map(([key, one]) => [key, atLeast(one)] as const);
+  return expect.objectContaining(Object.fromEntries(fields));
+}
+
+test('people and programs log in as before', async () => {
+  const { passwords, tokens, totp, recovery } = recorded.logins;
+  const taro = await logIn(node.url, 'taro@pve', passwords['taro@pve'] ?? '');
+  expect(await taro.get('/access/permissions', { path: '/vms/100' })).toMatchObject({
+    '/vms/100': { 'VM.PowerMgmt': 0 },
+  });
+  taro.close();
+  for (const token of Object.values(tokens)) {
+    const session = tokenSession(node.url, token);
+    expect(await session.get(vm(100, '/config')), token).toMatchObject({ name: 'web' });
+    session.close();
+  }
+  const key = URI.parse(totp) as TOTP;
+  for (const answer of [`totp:${key.generate()}`, `recovery:${recovery[0]}`]) {
+    const anonymous = new ApiSession(node.url, {});
+    const username = 'mia@pve';
+    const first = await anonymous.call<{ ticket: string; NeedTFA: number }>('POST', '/access/ticket', {
+      username,
+      password: passwords[username] ?? '',
+    });
+    expect(first.NeedTFA).toBe(1);
+    const second = { username, password: answer, 'tfa-challenge': first.ticket };
+    expect(await anonymous.call('POST', '/access/ticket', second)).toMatchObject({ username });
+    anonymous.close();
+  }
+});
+
+test('a guest starts with its disks, and goes back to its snapshots, memory included', async () => {
+  await admin.run('POST', vm(100, '/status/start'));
+  await shows(100, /C- C- /);
+  await admin.run('POST', vm(100, '/status/stop'));
+  await admin.run('POST', vm(100, '/snapshot/running/rollback'));
+  await shows(100, /BM BM /);
+  await admin.run('POST', vm(100, '/status/stop'));
+  await admin.run('POST', vm(100, '/snapshot/before/rollback'), { start: 1 });
+  await shows(100, /A- A- /);
+  await admin.run('POST', vm(100, '/status/stop'));
+  await admin.run('DELETE', vm(100, '/snapshot/running'));
+});
+
+test('a hibernated guest resumes; copies of a template start', async () => {
+  await admin.run('POST', vm(105, '/status/start'));
+  await shows(105, /SM SM /);
+  for (const vmid of [102, 103]) {
+    await admin.run('POST', vm(vmid, '/status/start'));
+    await shows(vmid, /T- T- /);
+  }
+});
+
+test('a container starts and shuts down', async () => {
+  const path = `${node.path}/lxc/200`;
+  await admin.run('POST', `${path}/status/start`);
+  expect(await admin.get(`${path}/status/current`)).toMatchObject({ status: 'running' });
+  await admin.run('POST', `${path}/status/shutdown`, { timeout: 20 });
+});

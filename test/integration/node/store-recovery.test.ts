@@ -1,0 +1,74 @@
+/** A node whose disk is full, and one whose configuration is lost: people get in, see why, and have a way back. */
+import { existsSync, statfsSync } from 'node:fs';
+import { mkdtemp, readdir, rm, rmdir, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+import { waitFor } from '../../support/node/wait.ts';
+
+let mount: string;
+let node: TestNode;
+
+const resize = (bytes: number) => run('mount', ['-o', `remount,size=${bytes}`, mount]);
+const warnings = async () => {
+  const admin = await node.admin();
+  return (await admin.get<{ id: string }[]>(`${node.path}/warnings`)).map(({ id }) => id);
+};
+
+beforeAll(async () => {
+  mount = await mkdtemp(join(tmpdir(), 'ryn-full-'));
+  await run('mount', ['-t', 'tmpfs', '-o', 'size=800m,mode=755', 'tmpfs', mount]);
+  node = await startNode({ name: 'stores1', dataDir: join(mount, 'd') });
+});
+afterAll(async () => {
+  await node?.stop();
+  await run('umount', ['--lazy', mount]);
+  await rmdir(mount);
+});
+
+test('on a full disk people log in, see why, stop guests and delete things; the node starts again', async () => {
+  const before = await node.admin();
+  for (const vmid of [100, 101])
+    await before.run('POST', `${node.path}/qemu`, { vmid, memory: 32, scsi0: 'local:0.01' });
+  await before.run('POST', `${node.path}/qemu/100/status/start`);
+  expect(existsSync(join(node.dataDir, 'reserve'))).toBe(true);
+  const { blocks, bfree, bsize } = statfsSync(mount);
+  await resize((blocks - bfree) * bsize);
+  expect(statfsSync(mount).bfree).toBe(0);
+
+  const admin = await node.admin();
+  await waitFor(async () => (await warnings()).includes('disk-full'), { timeout: 30, what: 'the warning' });
+  await admin.run('POST', `${node.path}/qemu/100/status/stop`);
+  await admin.run('DELETE', `${node.path}/qemu/101`);
+  process.kill(await node.daemonPid(), 'SIGKILL');
+  const { stderr } = await node.up();
+  expect(stderr).toMatch(/warning: only \d+ MiB are free/);
+  expect(await (await node.admin()).get(`${node.path}/qemu`)).toMatchObject([
+    { vmid: 100, status: 'stopped' },
+  ]);
+
+  await resize(800 * 1024 * 1024);
+  await waitFor(async () => !(await warnings()).includes('disk-full'), {
+    timeout: 30,
+    what: 'a new reserve',
+  });
+  expect(existsSync(join(node.dataDir, 'reserve'))).toBe(true);
+});
+
+test('without its configuration the node does not start as a new one, and a backup brings it back', async () => {
+  await node.down();
+  const files = (await readdir(node.dataDir)).filter((name) => name.startsWith('config.db'));
+  for (const name of files) await rm(join(node.dataDir, name));
+  await writeFile(join(node.dataDir, 'config.db'), '');
+  await expect(node.up()).rejects.toMatchObject({
+    stderr: expect.stringMatching(/is empty.*restore-config --data/),
+  });
+  await node.cli('restore-config', '--data', node.dataDir);
+  await node.up();
+  const admin = await node.admin();
+  expect(await admin.get('/access/users')).toEqual(
+    expect.arrayContaining([expect.objectContaining({ userid: 'admin@pve' })]),
+  );
+});

@@ -1,0 +1,100 @@
+/** Another build takes over a node whose guests run: they go on, and do all that they did before. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { testCacheDir } from '../../support/images/asset-cache.ts';
+import { ApiSession } from '../../support/node/api-session.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+import { unpackOldData } from '../../support/node/old-data.ts';
+import { oldRelease, oldReleaseMissing } from '../../support/node/old-release.ts';
+import { onSerial } from '../../support/vm/serial-shell.ts';
+
+const missing = await oldReleaseMissing();
+
+/** Not the container of old-data.test.ts, which may run at the same time: control groups carry the node's name. */
+const guests = ['qemu/100', 'qemu/106', 'lxc/202'];
+
+let root: string;
+let node: TestNode;
+let admin: ApiSession;
+const pids = new Map<string, number | undefined>();
+/** Headers of a login to the old build. */
+let session: Readonly<Record<string, string>>;
+
+const vm = (vmid: number, rest: string) => `${node.path}/qemu/${vmid}${rest}`;
+const shows = (vmid: number, text: RegExp, send?: string) =>
+  onSerial(node.guestSocket(vmid, 'serial0'), text, { timeout: 30, ...(send ? { send } : {}) });
+
+interface Status {
+  readonly status: string;
+  readonly pid?: number;
+}
+
+describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : ''}`, () => {
+  beforeAll(async () => {
+    const [checkout, folder] = await Promise.all([oldRelease(testCacheDir()), unpackOldData()]);
+    root = folder;
+    const before = await startNode({ name: 'old1', dataDir: join(root, 'data'), checkout });
+    const old = await before.admin();
+    // The controller is one whose disks go without the guest's help.
+    await old.run('POST', `${before.path}/qemu`, {
+      ...{ vmid: 106, memory: 16, kvm: 0, scsihw: 'virtio-scsi-pci', scsi0: 'local:1' },
+    });
+    for (const guest of guests) {
+      await old.run('POST', `${before.path}/${guest}/status/start`);
+    }
+    await onSerial(before.guestSocket(100, 'serial0'), /C- C- /);
+    await onSerial(before.guestSocket(100, 'serial0'), /CU CU /, { send: 'U' });
+    for (const guest of guests) {
+      pids.set(guest, (await old.get<Status>(`${before.path}/${guest}/status/current`)).pid);
+    }
+    session = old.headers;
+    await before.down();
+    node = await startNode({ name: 'old1', dataDir: join(root, 'data') });
+    admin = await node.admin();
+  });
+
+  afterAll(async () => {
+    await admin?.answer('POST', `${node.path}/lxc/202/status/stop`);
+    await node?.stop();
+    if (root) await rm(root, { recursive: true, force: true });
+  });
+
+  test('leaves guests running and browsers logged in', async () => {
+    for (const [guest, pid] of pids) {
+      const status = await admin.get<Status>(`${node.path}/${guest}/status/current`);
+      expect(status, guest).toMatchObject({ status: 'running', pid });
+    }
+    await shows(100, /CU CU /);
+    const browser = new ApiSession(node.url, session);
+    expect(await browser.get('/version')).toBeTypeOf('object');
+    browser.close();
+  });
+
+  test('a guest of the old build gets and loses a disk, and has snapshots with memory', async () => {
+    await admin.run('POST', vm(106, '/config'), { scsi1: 'local:1' });
+    expect(await pending(106)).toEqual([]);
+    await admin.run('POST', vm(106, '/config'), { delete: 'scsi1' });
+    expect(await pending(106)).toEqual([]);
+    await admin.run('POST', vm(100, '/snapshot'), { snapname: 'after', vmstate: 1 });
+    await shows(100, /CX CX /, 'X');
+    await admin.run('POST', vm(100, '/snapshot/after/rollback'));
+    await shows(100, /CU CU /);
+  });
+
+  test('guests of the old build stop and start', async () => {
+    for (const guest of ['qemu/100', 'lxc/202']) {
+      const status = `${node.path}/${guest}/status`;
+      await admin.run('POST', `${status}/${guest === 'lxc/202' ? 'shutdown' : 'stop'}`);
+      expect(await admin.get(`${status}/current`)).toMatchObject({ status: 'stopped' });
+      await admin.run('POST', `${status}/start`);
+    }
+    await shows(100, /C- C- /);
+  });
+});
+
+/** Keys whose change waits for a restart. */
+async function pending(vmid: number): Promise<string[]> {
+  const rows = await admin.get<{ key: string; pending?: unknown; delete?: number }[]>(vm(vmid, '/pending'));
+  return rows.filter((row) => row.pending !== undefined || row.delete !== undefined).map(({ key }) => key);
+}

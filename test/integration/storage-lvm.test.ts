@@ -1,9 +1,0 @@
-/** Storage types `lvmthin` and `lvm` on a kernel with a device mapper. The whole conformance suite runs in test/lab. */
-import { expect, it } from 'vitest';
-import { testCacheDir } from '../lib/asset-cache.ts';
-import { runTestsOnOwnFiles } from '../lib/user-mode-lab.ts';
-
-it('keep disks, snapshots and clones in a volume group', async () => {
-  const output = await runTestsOnOwnFiles(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 150 });
-  expect(output.trim()).toMatch(/3 passed, 0 failed$/);
-}, 180_000);

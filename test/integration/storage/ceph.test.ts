@@ -1,0 +1,115 @@
+/** Storage type `rbd` on a real Ceph cluster, through librbd. The whole conformance suite runs in test/lab. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
+import { createLogger } from '../../../packages/server/src/host/log.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { ImageSource, StorageDriver } from '../../../packages/server/src/storage/driver.ts';
+import { createRbdDriver } from '../../../packages/server/src/storage/drivers/rbd.ts';
+import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import { waitFor } from '../../support/node/wait.ts';
+import { CephCluster } from '../../support/storage/ceph-cluster.ts';
+import { keepsDisks } from '../../support/storage/short-conformance.ts';
+import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+
+const mib = 1024 * 1024;
+let cluster: CephCluster;
+let folder: string;
+
+beforeAll(async () => {
+  folder = await mkdtemp('/tmp/ryokan-rbd-');
+  cluster = await CephCluster.start('disks');
+}, 120_000);
+afterAll(async () => {
+  await cluster?.stop();
+  await rm(folder, { recursive: true, force: true });
+});
+
+const createDriver = (): StorageDriver => {
+  const properties = { pool: 'disks', monhost: cluster.monitor };
+  return createRbdDriver(
+    { storage: 'ceph', type: 'rbd', properties },
+    bareHost(folder, { keyring: cluster.keyring }),
+  );
+};
+
+it(
+  'keeps disks, snapshots and linked clones in a pool',
+  () => keepsDisks(storageSubject(createDriver, async () => {})),
+  60_000,
+);
+
+it('shuts out a program that still has a disk open, and lets the next one write at once', async () => {
+  const driver = createDriver();
+  await driver.activate();
+  const disk = await driver.allocate({ vmid: 102, format: 'raw', size: 4 * mib });
+  const { conf, user, pool } = driver.blockSource(disk);
+  const uri = `rbd:${pool}/${disk}:conf=${conf}:id=${user}`;
+  const write = (pattern: number) => ['-f', 'raw', '-c', `write -P ${pattern} 0 4k`];
+  // As the QEMU of a node that is cut off: it has the image's lock, and goes on by itself later.
+  const old = spawn('stdbuf', ['-oL', 'qemu-io', ...write(1), '-c', 'sleep 6000', ...write(3).slice(2), uri]);
+  let words = '';
+  for (const output of [old.stdout, old.stderr]) output.on('data', (data) => (words += String(data)));
+  await waitFor(() => words.includes('wrote 4096'), { timeout: 20, what: 'the first write' });
+  await driver.seize?.(disk);
+  const begun = performance.now();
+  await run('qemu-io', [...write(2), uri]);
+  // A lock that is left to itself is broken after half a minute.
+  expect(performance.now() - begun).toBeLessThan(5000);
+  await once(old, 'exit');
+  expect(words).toContain('write failed');
+  await run('qemu-io', ['-f', 'raw', '-c', 'read -P 2 0 4k', uri]);
+  await driver.remove(disk);
+}, 60_000);
+
+it('keeps encrypted disks encrypted in snapshots and clones, each with the key of its guest', async () => {
+  const store = new MemoryStore();
+  const text = `rbd: ceph\n\tpool disks\n\tmonhost ${cluster.monitor}\n\tcontent images\n`;
+  const keyring = { path: 'priv/ceph/ceph.keyring', text: cluster.keyring };
+  await store.commit([], [{ path: 'storage.cfg', text }, keyring]);
+  const paths = { root: folder, storage: join(folder, 'storage') };
+  await mkdir(join(folder, 'run'), { recursive: true });
+  const storage = createStorageManager({ store, paths, node: 'test', log: createLogger('test', 'silent') });
+  const io = async (image: ImageSource, command: string) => {
+    const mode = command.startsWith('read') ? ['-r'] : [];
+    const args = [...keyObjects(image), ...mode, '--image-opts', '-c', command, imageOptions(image)];
+    return (await run('qemu-io', args)).stdout;
+  };
+  const disk = await storage.allocate('ceph', { vmid: 100, format: 'luks', size: 4 * mib });
+  const name = disk.slice(disk.indexOf(':') + 1);
+  const driver = await storage.driver('ceph');
+  await io(await storage.imageSource(disk), 'write -q -P 0x41 1M 64k');
+  await driver.snapshotCreate(name, 'before');
+  await io(await storage.imageSource(disk), 'write -q -P 0x42 1M 64k');
+  expect(await io(await storage.imageSource(disk, 'before'), 'read -P 0x41 1M 64k')).not.toMatch(/fail/i);
+  await driver.snapshotRollback(name, 'before');
+  await driver.snapshotDelete(name, 'before');
+
+  const clone = await storage.linkedClone(await storage.makeBase(disk), 101);
+  const image = await storage.imageSource(clone);
+  expect([image.format, await io(image, 'read -P 0x41 1M 64k')]).toEqual([
+    'luks',
+    expect.not.stringMatching(/fail/i),
+  ]);
+  const { key } = await storage.imageSource(
+    await storage.allocate('ceph', { vmid: 100, format: 'luks', size: mib }),
+  );
+  await expect(io({ ...image, ...(key ? { key } : {}) }, 'read 0 512')).rejects.toThrow(/Invalid password/);
+  // What the pool holds is not what the guest wrote.
+  const bytes = await io({ source: image.source, format: 'raw' }, `read -v ${5 * mib} 512`);
+  expect(bytes).not.toContain('41 41 41 41');
+}, 60_000);
+
+it('says in time that a cluster does not respond', async () => {
+  const driver = createDriver();
+  await driver.activate();
+  await cluster.stop();
+  await expect(driver.status()).rejects.toMatchObject({
+    code: 'state',
+    message: expect.stringContaining('offline'),
+  });
+}, 60_000);

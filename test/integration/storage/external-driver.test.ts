@@ -1,0 +1,69 @@
+/** A driver from an npm package, as docs/adding-a-storage-driver.md has it: loaded by its name, and held to the same rules. */
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { StorageDriver } from '../../../packages/server/src/storage/driver.ts';
+import { loadExternalDrivers } from '../../../packages/server/src/storage/external-drivers.ts';
+import { demandStorageType, storageTypes } from '../../../packages/server/src/storage/registry.ts';
+import { driverConformance } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
+import { projectRoot, startNode } from '../../support/node/node.ts';
+import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+
+let folder: string;
+const problems: unknown[] = [];
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-drivers-'));
+  await writeFile(join(folder, 'package.json'), '{}');
+  // As `npm install --prefix` would leave it.
+  const name = 'ryokan-storage-folder';
+  await cp(join(projectRoot, 'test/fixtures/storage-driver-folder'), join(folder, 'node_modules', name), {
+    recursive: true,
+  });
+  const log = { warn: (problem: unknown) => void problems.push(problem) };
+  await loadExternalDrivers(folder, [name, 'ryokan-storage-missing'], log as never);
+});
+afterAll(() => rm(folder, { recursive: true }));
+
+it('is loaded by the name of its package; one that is missing is told', () => {
+  expect(demandStorageType(storageTypes, 'folder')).toMatchObject({ required: ['path'], fixed: ['path'] });
+  expect(problems).toEqual([expect.objectContaining({ package: 'ryokan-storage-missing' })]);
+});
+
+it('serves guests of a node after the steps of the documentation', async () => {
+  const node = await startNode();
+  try {
+    const drivers = join(node.dataDir, 'drivers');
+    await run('npm', [
+      'install',
+      '--offline',
+      '--prefix',
+      drivers,
+      join(projectRoot, 'test/fixtures/storage-driver-folder'),
+    ]);
+    const file = join(node.dataDir, 'node.json');
+    const settings = JSON.parse(await readFile(file, 'utf8')) as object;
+    await writeFile(file, JSON.stringify({ ...settings, storageDrivers: ['ryokan-storage-folder'] }));
+    await node.down();
+    await node.up();
+    await node.cli('pvesm', 'add', 'folder', 'disks', '--path', join(folder, 'of a node'));
+    // A task: the worker knows the driver, too.
+    await node.cli('qm', 'create', '100', '--scsi0', 'disks:1');
+    expect((await node.cli('pvesm', 'list', 'disks')).stdout).toContain('disks:vm-100-disk-0');
+    await node.cli('qm', 'destroy', '100');
+    expect((await node.cli('pvesm', 'list', 'disks', '--noheader')).stdout).toBe('');
+  } finally {
+    await node.stop();
+  }
+}, 120_000);
+
+let count = 0;
+driverConformance('from a package', async () => {
+  const path = join(folder, `disks${++count}`);
+  const config = { storage: 'toy', type: 'folder', properties: { path } };
+  const make = (): StorageDriver =>
+    demandStorageType(storageTypes, 'folder').create(config, bareHost(folder));
+  return storageSubject(make, () => rm(path, { recursive: true, force: true }));
+});

@@ -1,0 +1,130 @@
+/** Volumes exported, imported and copied by the streams that all storages share. */
+import { createReadStream } from 'node:fs';
+import { mkdir, mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
+import { createLogger } from '../../../packages/server/src/host/log.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { grantStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
+import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import type { StreamFormat } from '../../../packages/server/src/storage/streams/format.ts';
+import {
+  receiveVolume,
+  type StreamServices,
+  sendFormats,
+  sendVolume,
+} from '../../../packages/server/src/storage/streams/volume-streams.ts';
+
+const mib = 1024 ** 2;
+let folder: string;
+let services: StreamServices;
+const task = { signal: new AbortController().signal, undo: () => {}, progress: () => {} };
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-streams-'));
+  const paths = {
+    root: join(folder, 'data'),
+    storage: join(folder, 'data/storage'),
+    run: join(folder, 'run'),
+    spool: join(folder, 'spool'),
+  };
+  for (const path of [paths.run, paths.spool]) await mkdir(path);
+  const store = new MemoryStore();
+  const text = ['one', 'two']
+    .map((name) => `dir: ${name}\n\tpath ${join(folder, name)}\n\tcontent images,iso\n\n`)
+    .join('');
+  await store.commit([], [{ path: 'storage.cfg', text }]);
+  for (const config of parseStorageConfig(text).storages)
+    await grantStorageFolders({ store, paths }, config, 'root@pam');
+  const log = createLogger('test', 'silent');
+  services = { storage: createStorageManager({ store, paths, node: 'test', log }), paths };
+});
+afterAll(() => rm(folder, { recursive: true }));
+
+async function exported(volid: string, format: StreamFormat): Promise<string> {
+  const path = join(folder, `${format}-${Math.random()}`);
+  const file = await open(path, 'w');
+  await sendVolume(services, { volid, format }, async (bytes) => void (await file.write(bytes)), task);
+  await file.close();
+  return path;
+}
+
+const isSame = (a: string, b: string) => run('qemu-img', ['compare', '-q', a, b]);
+
+it('brings a disk into another format, with its holes', async () => {
+  const { storage } = services;
+  const volid = await storage.allocate('one', { vmid: 100, format: 'qcow2', size: 64 * mib });
+  const path = await storage.path(volid);
+  const writes = ['-c', 'write -q -P 1 0 3M', '-c', 'write -q -P 2 40M 100k'];
+  await run('qemu-io', ['-f', 'qcow2', ...writes, path]);
+  const stream = await exported(volid, 'raw+size');
+  expect((await stat(stream)).size).toBe(64 * mib + 8);
+  const request = { storage: 'two', vmid: 200, format: 'raw+size', volume: 'raw' } as const;
+  const copy = await receiveVolume(services, request, createReadStream(stream), task);
+  expect(copy).toBe('two:200/vm-200-disk-0.raw');
+  await isSame(path, await storage.path(copy));
+  expect((await stat(await storage.path(copy))).blocks * 512).toBeLessThan(5 * mib);
+});
+
+it('takes the snapshots of a qcow2 image along, and refuses one that refers to other files', async () => {
+  const { storage } = services;
+  const volid = await storage.allocate('one', { vmid: 101, format: 'qcow2', size: 8 * mib });
+  const driver = await storage.driver('one');
+  await driver.snapshotCreate('101/vm-101-disk-0.qcow2', 'before');
+  expect(await sendFormats(services, await storage.info(volid), { withSnapshots: true })).toEqual([
+    'qcow2+size',
+  ]);
+  const request = { storage: 'two', vmid: 101, format: 'qcow2+size', volume: 'qcow2' } as const;
+  const copy = await receiveVolume(
+    services,
+    request,
+    createReadStream(await exported(volid, 'qcow2+size')),
+    task,
+  );
+  expect(await (await storage.driver('two')).snapshotList(copy.replace('two:', ''))).toEqual(['before']);
+
+  const path = await storage.path(volid);
+  await run('qemu-img', [
+    'create',
+    '-q',
+    '-f',
+    'qcow2',
+    '-u',
+    '-b',
+    '/etc/hostname',
+    '-F',
+    'raw',
+    path,
+    '8M',
+  ]);
+  const hostile = await exported('one:101/vm-101-disk-0.qcow2', 'qcow2+size').catch(() => undefined);
+  if (hostile) {
+    const work = receiveVolume(services, { ...request, vmid: 102 }, createReadStream(hostile), task);
+    await expect(work).rejects.toMatchObject({ code: 'failed' });
+  }
+});
+
+it('brings files, and nothing of a stream that ends early', async () => {
+  const { storage } = services;
+  const source = join(folder, 'source');
+  await (await open(source, 'w')).close();
+  await run('truncate', ['--size', '3M', source]);
+  const volid = await storage.adopt('one', 'iso', 'a.iso', source);
+  const stream = await exported(volid, 'raw+size');
+  const request = {
+    storage: 'two',
+    vmid: 0,
+    name: 'b.iso',
+    format: 'raw+size',
+    volume: 'iso',
+    content: 'iso',
+  } as const;
+  expect(await receiveVolume(services, request, createReadStream(stream), task)).toBe('two:iso/b.iso');
+  const short = createReadStream(stream, { end: mib });
+  const work = receiveVolume(services, { ...request, name: 'c.iso' }, short, task);
+  await expect(work).rejects.toMatchObject({ code: 'failed' });
+  expect((await storage.list('two', { content: 'iso' })).map((one) => one.volid)).toEqual(['two:iso/b.iso']);
+});

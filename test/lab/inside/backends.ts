@@ -1,0 +1,96 @@
+/** Backends of storages in the lab guest: volume groups and pools on its empty disks, and servers on its own address. */
+import { existsSync } from 'node:fs';
+import { mkdir, rm, truncate, writeFile } from 'node:fs/promises';
+import { readMounts } from '../../../packages/server/src/host/mount-table.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { waitFor } from '../../support/node/wait.ts';
+
+/** Each backend has a disk of its own, so that several can be tested at the same time. */
+const [data = '', thick = '', files = '', tank = ''] = (
+  process.env.LAB_DISKS ?? '/dev/vda /dev/vdb /dev/vdc /dev/vdd'
+).split(' ');
+const disks = { data, thick, files, tank };
+
+/** Lets LVM make the files of its devices itself: for each of them udev starts more programs than LVM does. */
+export async function endUdev(): Promise<void> {
+  if (!existsSync('/run/udev/control')) return;
+  await run('udevadm', ['control', '--exit']);
+  await rm('/run/udev', { recursive: true, force: true });
+}
+
+/** The volume group `data` has the thin pool `pool`, `thick` has none. */
+export async function makeVolumeGroup(name: 'data' | 'thick'): Promise<void> {
+  // Each command takes a second where everything is emulated; without these helpers and so much memory half of that.
+  const udev = existsSync('/run/udev') ? '' : 'udev_sync = 0\nudev_rules = 0\n';
+  const settings = `activation { monitoring = 0\nreserved_memory = 256\n${udev}}\nbackup { backup = 0\narchive = 0 }\n`;
+  await writeFile('/etc/lvm/lvmlocal.conf', `${settings}global { thin_check_executable = "" }\n`);
+  await run('vgcreate', [name, disks[name]]);
+  if (name === 'data')
+    await run('lvcreate', ['--type', 'thin-pool', '--size', '2G', '--name', 'pool', 'data']);
+}
+
+export const removeVolumeGroup = (name: 'data' | 'thick') => run('vgremove', ['--force', name]);
+
+/** All but the thin pool. */
+export async function volumesOf(group: 'data' | 'thick'): Promise<string[]> {
+  const names = ['--noheadings', '--options', 'lv_full_name', '--select', 'lv_name!=pool', group];
+  const lines = (await run('lvs', names)).stdout.split('\n');
+  return lines.map((line) => line.trim()).filter(Boolean);
+}
+
+export async function removeVolumes(group: 'data' | 'thick'): Promise<void> {
+  const volumes = await volumesOf(group);
+  if (volumes.length > 0) await run('lvremove', ['--force', ...volumes]);
+}
+
+export async function makePool(): Promise<void> {
+  await run('modprobe', ['zfs']);
+  await run('zpool', ['create', '-f', 'tank', disks.tank]);
+}
+
+export const removePool = () => run('zpool', ['destroy', '-f', 'tank']);
+
+/** An NFS export and the SMB share `disks` (root, `secret`) of the folder /srv/nfs. */
+export async function startFileServers(): Promise<void> {
+  if ((await readMounts()).some(({ point }) => point === '/srv/nfs')) return;
+  await mkdir('/srv/nfs', { recursive: true });
+  await run('mkfs.ext4', ['-q', '-F', disks.files]);
+  await run('mount', [disks.files, '/srv/nfs']);
+  await run('modprobe', ['nfsd']);
+  await mkdir('/proc/fs/nfsd', { recursive: true }).catch(() => {});
+  await run('mount', ['-t', 'nfsd', 'nfsd', '/proc/fs/nfsd']).catch(() => {});
+  await writeFile('/etc/exports', '/srv/nfs *(rw,no_root_squash,no_subtree_check,insecure,fsid=0)\n');
+  await run('rpcbind', []);
+  await run('exportfs', ['-ra']);
+  await run('rpc.mountd', []);
+  // Else the first writes wait one and a half minutes for clients of an earlier server.
+  for (const time of ['lease', 'grace']) await writeFile(`/proc/fs/nfsd/nfsv4${time}time`, '10\n');
+  await run('rpc.nfsd', ['4']);
+  const share = '[disks]\npath = /srv/nfs\nwritable = yes\nforce user = root\n';
+  await writeFile('/etc/samba/smb.conf', `[global]\nserver role = standalone\n${share}`);
+  await run('smbpasswd', ['-a', '-s', 'root'], { input: 'secret\nsecret\n' });
+  await run('smbd', ['--daemon']);
+  const isListening = () =>
+    run('smbclient', ['-L', '127.0.0.1', '-N']).then(
+      () => true,
+      () => false,
+    );
+  await waitFor(isListening, { timeout: 60, every: 500, what: 'the server of the share' });
+}
+
+export const iscsiTarget = 'iqn.2003-01.org.example:disks';
+
+/** An iSCSI target with two disks of 64 MiB, and the node's own part in iSCSI. */
+export async function startIscsi(): Promise<void> {
+  const tgtadm = (mode: string, op: string, ...args: readonly string[]) =>
+    run('tgtadm', ['--lld', 'iscsi', '--mode', mode, '--op', op, '--tid', '1', ...args]);
+  await run('modprobe', ['iscsi_tcp']);
+  for (const program of ['tgtd', 'iscsid']) await run(program, []);
+  await tgtadm('target', 'new', '--targetname', iscsiTarget);
+  for (const lun of ['1', '2']) {
+    await writeFile(`/srv/lun${lun}`, '');
+    await truncate(`/srv/lun${lun}`, 64 * 1024 ** 2);
+    await tgtadm('logicalunit', 'new', '--lun', lun, '--backing-store', `/srv/lun${lun}`);
+  }
+  await tgtadm('target', 'bind', '--initiator-address', 'ALL');
+}

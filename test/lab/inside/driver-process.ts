@@ -1,0 +1,32 @@
+/** A process that carries out calls of a storage driver, to be killed in the middle of one. See test/support/storage/driver-kills.ts. */
+import type { StorageDriver } from '../../../packages/server/src/storage/driver.ts';
+import { createNfsImagesDriver } from '../../../packages/server/src/storage/drivers/network/nfs-images.ts';
+import {
+  type StorageType,
+  type StorageTypes,
+  storageTypes,
+} from '../../../packages/server/src/storage/registry.ts';
+import type { DriverDefinition } from '../../support/storage/driver-kills.ts';
+import { bareHost } from '../../support/storage/storage-subject.ts';
+
+const definition = JSON.parse(process.argv[2] ?? '{}') as DriverDefinition;
+const { type, properties, secrets, runFolder } = definition;
+const config = { storage: 'test', type, properties };
+/** The registry chooses it only where the kernel has no client. */
+const types: StorageTypes = {
+  ...storageTypes,
+  'nfs-images': { ...(storageTypes.nfs as StorageType), create: createNfsImagesDriver },
+};
+const driver = types[type]?.create(config, bareHost(runFolder, secrets)) as StorageDriver;
+await driver.activate();
+
+process.on('message', ([method, args]: [keyof StorageDriver, unknown[]]) => {
+  process.send?.('begins');
+  const work = (driver[method] as (...args: unknown[]) => Promise<unknown>)(...args);
+  work.then(
+    () => process.send?.('done'),
+    (error: unknown) => process.send?.(`failed: ${String(error)}`),
+  );
+});
+process.on('disconnect', () => process.exit());
+process.send?.('ready');

@@ -1,0 +1,258 @@
+/** The conformance suite of storage drivers on what needs a kernel of its own. Runs in the lab guest, see test/lab. */
+import { mkdir, rm } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
+import { createLogger } from '../../../packages/server/src/host/log.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { demandGroupOn } from '../../../packages/server/src/storage/disks/group-on-lun.ts';
+import { createIscsiDriver } from '../../../packages/server/src/storage/drivers/iscsi.ts';
+import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
+import { createLvmThinDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm-thin.ts';
+import {
+  createCifsDriver,
+  createNfsDriver,
+} from '../../../packages/server/src/storage/drivers/network/network-folder.ts';
+import { createNfsImagesDriver } from '../../../packages/server/src/storage/drivers/network/nfs-images.ts';
+import { createZfsDriver } from '../../../packages/server/src/storage/drivers/zfspool.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import {
+  driverConformance,
+  lunChecks,
+} from '../../../packages/server/src/storage/testing/driver-conformance.ts';
+import { waitFor } from '../../support/node/wait.ts';
+import { killChecks } from '../../support/storage/driver-kills.ts';
+import { copyAmongAll } from '../../support/storage/storage-pairs.ts';
+import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+import {
+  endUdev,
+  iscsiTarget,
+  makePool,
+  makeVolumeGroup,
+  removePool,
+  removeVolumeGroup,
+  removeVolumes,
+  startFileServers,
+  startIscsi,
+  volumesOf,
+} from './backends.ts';
+
+const config = (type: string, properties: Record<string, string>) => ({
+  storage: `test-${type}`,
+  type,
+  properties,
+});
+
+const lvmHost = bareHost('/run/lvm-test');
+const runFolder = '/run/lvm-test';
+/** Made beside this file's own bundle. */
+const program = resolve('test-output/driver-process.mjs');
+
+describe('thin volumes', () => {
+  beforeAll(async () => {
+    await endUdev();
+    await makeVolumeGroup('data');
+  });
+  afterAll(() => removeVolumeGroup('data'));
+
+  const thin = config('lvmthin', { vgname: 'data', thinpool: 'pool' });
+  driverConformance('lvmthin', async () =>
+    storageSubject(
+      () => createLvmThinDriver(thin, lvmHost),
+      () => removeVolumes('data'),
+    ),
+  );
+  killChecks('lvmthin', async () => ({
+    ...{ program, definition: { ...thin, runFolder }, everything: () => volumesOf('data') },
+    subject: storageSubject(
+      () => createLvmThinDriver(thin, lvmHost),
+      () => removeVolumes('data'),
+    ),
+  }));
+});
+
+describe('volumes of full size', () => {
+  beforeAll(async () => {
+    await endUdev();
+    await makeVolumeGroup('thick');
+  });
+  afterAll(() => removeVolumeGroup('thick'));
+
+  const subject = (properties: Record<string, string>) => async () =>
+    storageSubject(
+      () => createLvmDriver(config('lvm', { vgname: 'thick', ...properties }), lvmHost),
+      () => removeVolumes('thick'),
+    );
+  const chained = { shared: '1', 'snapshot-as-volume-chain': '1' };
+  driverConformance('lvm', subject({ saferemove: '1' }));
+  driverConformance('lvm-chain', subject(chained));
+  const killed = (properties: Record<string, string>) => async () => ({
+    ...{ program, everything: () => volumesOf('thick'), subject: await subject(properties)() },
+    definition: { ...config('lvm', { vgname: 'thick', ...properties }), runFolder },
+  });
+  killChecks('lvm', killed({}));
+  killChecks('lvm-chain', killed(chained));
+});
+
+describe('zfs', () => {
+  let count = 0;
+  beforeAll(makePool);
+  afterAll(removePool);
+
+  const make = async () => {
+    const pool = `tank/test${++count}`;
+    await run('zfs', ['create', pool]);
+    const definition = config('zfspool', { pool, sparse: '1' });
+    const subject = storageSubject(
+      () => createZfsDriver(definition),
+      // udev looks at new devices for a moment.
+      () => run('udevadm', ['settle']).then(() => run('zfs', ['destroy', '-R', pool])),
+    );
+    return { program, definition: { ...definition, runFolder }, subject };
+  };
+  driverConformance('zfspool', async () => (await make()).subject);
+  killChecks('zfspool', make);
+});
+
+describe('servers', () => {
+  let count = 0;
+  beforeAll(startFileServers);
+
+  /** A folder of its own on the server each time; `properties` say how it is reached by its name. */
+  const folderOf =
+    (type: 'nfs' | 'cifs', properties: (name: string) => Record<string, string>, secrets = {}) =>
+    async () => {
+      const name = `${type}${++count}`;
+      const folder = `/srv/nfs/${name}`;
+      await mkdir(folder);
+      const definition = config(type, { server: '127.0.0.1', path: `/mnt/${name}`, ...properties(name) });
+      const create = type === 'nfs' ? createNfsDriver : createCifsDriver;
+      const subject = storageSubject(
+        () => create(definition, bareHost(`/run/${name}`, secrets)),
+        async () => {
+          await subject.driver.deactivate();
+          await subject.other.deactivate();
+          await rm(folder, { recursive: true });
+        },
+      );
+      return { program, definition: { ...definition, secrets, runFolder }, subject };
+    };
+  const killedNfs = folderOf('nfs', (name) => ({ export: `/${name}`, options: 'vers=4.2' }));
+  const nfs = async () => (await killedNfs()).subject;
+  driverConformance('nfs', nfs);
+  killChecks('nfs', killedNfs);
+
+  it('storage driver nfs is offline in time without its server, and comes back with its disks', async () => {
+    const { driver, cleanup } = await nfs();
+    await driver.activate();
+    const volume = await driver.allocate({ vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+    await run('rpc.nfsd', ['0']);
+    const begun = performance.now();
+    await expect(driver.status()).rejects.toMatchObject({ code: 'state' });
+    await expect(driver.list()).rejects.toMatchObject({ code: 'state' });
+    expect(performance.now() - begun).toBeLessThan(6000 * Number(process.env.RYOKAN_STORAGE_PATIENCE));
+    await run('rpc.nfsd', ['4']);
+    const isBack = () =>
+      driver.info(volume).then(
+        ({ name }) => name === volume,
+        () => false,
+      );
+    await waitFor(isBack, { timeout: 120, every: 1000, what: 'the storage' });
+    await cleanup();
+  });
+
+  const killedImages = async () => {
+    const folder = `/srv/nfs/images${++count}`;
+    await mkdir(folder);
+    const definition = config('nfs-images', { server: '127.0.0.1', export: folder });
+    const subject = storageSubject(
+      () => createNfsImagesDriver(definition),
+      () => rm(folder, { recursive: true }),
+    );
+    return { program, definition: { ...definition, runFolder }, subject };
+  };
+  driverConformance('nfs-images', async () => (await killedImages()).subject);
+  killChecks('nfs-images', killedImages);
+
+  const killedCifs = folderOf('cifs', (name) => ({ share: 'disks', subdir: `/${name}`, username: 'root' }), {
+    password: 'secret',
+  });
+  driverConformance('cifs', async () => (await killedCifs()).subject);
+  killChecks('cifs', killedCifs);
+});
+
+describe('iscsi', () => {
+  beforeAll(startIscsi);
+
+  const definition = config('iscsi', { portal: '127.0.0.1', target: iscsiTarget });
+  const make = async () => {
+    const subject = storageSubject(
+      () => createIscsiDriver(definition),
+      () => subject.driver.deactivate(),
+    );
+    return subject;
+  };
+  driverConformance('iscsi', make, [lunChecks]);
+
+  it('storage driver iscsi has disks for volume groups, which are found again after a boot', async () => {
+    const store = new MemoryStore();
+    const paths = { root: '/run/san', storage: '/run/san/storage' };
+    const log = createLogger('test', 'silent');
+    const manager = () => createStorageManager({ store, paths, node: 'test', log });
+    const san = `iscsi: san\n\tportal 127.0.0.1\n\ttarget ${iscsiTarget}\n\tcontent none\n`;
+    await store.commit([], [{ path: 'storage.cfg', text: san }]);
+    const first = manager();
+    const [disk] = await first.list('san');
+    const base = disk?.volid ?? '';
+    await demandGroupOn(first, base, 'guests');
+    await demandGroupOn(first, base, 'guests');
+    await expect(demandGroupOn(first, base, 'others')).rejects.toThrow(/in use: volume group guests/);
+    const group = `lvm: guests\n\tvgname guests\n\tbase ${base}\n`;
+    await store.commit([], [{ path: 'storage.cfg', text: `${san}\n${group}` }]);
+    await (await first.driver('san')).deactivate();
+    expect(await manager().summary('guests')).toMatchObject({ active: true, used: 0 });
+    await run('vgremove', ['guests']);
+    await (await first.driver('san')).deactivate();
+  });
+});
+
+/** With folders beside them, which everything else goes through on its way from another node. */
+async function copyPairs(sections: Readonly<Record<string, string>>, documents = {}): Promise<void> {
+  const folder = '/srv/pairs';
+  await mkdir(`${folder}/files`, { recursive: true });
+  const all = { 'dir: files': `path ${folder}/files`, ...sections };
+  const text = Object.entries(all)
+    .map(([head, options]) => `${head}\n\t${options.replaceAll(', ', '\n\t')}\n\tcontent images\n`)
+    .join('\n');
+  const names = Object.keys(all).map((head) => head.replace(/.*: /, ''));
+  const pairs = await copyAmongAll(text, folder, documents);
+  for (const from of names)
+    for (const to of names)
+      expect([
+        from,
+        to,
+        pairs.some((one) => one.startsWith(`${from} `) && one.includes(` -> ${to} `)),
+      ]).toEqual([from, to, true]);
+}
+
+it('copies between storages of this kernel', async () => {
+  await makeVolumeGroup('data');
+  await makeVolumeGroup('thick');
+  await startFileServers();
+  for (const name of ['nfs', 'cifs']) await mkdir(`/srv/nfs/${name}-pairs`);
+  await copyPairs(
+    {
+      'lvmthin: thin': 'vgname data, thinpool pool',
+      'lvm: thick': 'vgname thick',
+      'nfs: nfs': 'server 127.0.0.1, export /nfs-pairs, options vers=4.2, path /mnt/nfs-pairs',
+      'cifs: cifs': 'server 127.0.0.1, share disks, subdir /cifs-pairs, username root, path /mnt/cifs-pairs',
+    },
+    { 'priv/storage/cifs.pw': 'password=secret\n' },
+  );
+});
+
+it('copies between ZFS and the others', async () => {
+  await makeVolumeGroup('data');
+  await makePool();
+  await copyPairs({ 'lvmthin: thin': 'vgname data, thinpool pool', 'zfspool: tank': 'pool tank, sparse' });
+});

@@ -1,0 +1,102 @@
+/** Volume groups with the commands that a disk meets in its life. Runs on User-Mode Linux, see test/integration/storage/lvm.test.ts. */
+import { writeFile } from 'node:fs/promises';
+import { beforeAll, expect, it } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
+import { createLvmThinDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm-thin.ts';
+import { keepsDisks } from '../../support/storage/short-conformance.ts';
+import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+
+const mib = 1024 ** 2;
+const host = bareHost('/run/lvm-test');
+const config = (type: string, properties: Record<string, string>) => ({
+  storage: 'test',
+  type,
+  properties: { vgname: 'data', ...properties },
+});
+
+beforeAll(async () => {
+  // Nobody answers for udev here, and the configuration cannot be written.
+  const settings = [
+    'activation { monitoring = 0 udev_sync = 0 udev_rules = 0 reserved_memory = 256 }',
+    'backup { backup = 0 archive = 0 }',
+    'global { thin_check_executable = "" }',
+  ];
+  await writeFile('/run/lvm/lvm.conf', settings.join('\n'));
+  await run('vgcreate', ['data', '/dev/ubdb']);
+  await run('lvcreate', ['--type', 'thin-pool', '--size', '1G', '--name', 'pool', 'data']);
+});
+
+it('thin volumes', () => {
+  const thin = config('lvmthin', { thinpool: 'pool' });
+  return keepsDisks(
+    storageSubject(
+      () => createLvmThinDriver(thin, host),
+      async () => {},
+    ),
+  );
+});
+
+it('volumes of full size, their snapshots as chains', () => {
+  const chain = config('lvm', { shared: '1', 'snapshot-as-volume-chain': '1', tagged_only: '1' });
+  return keepsDisks(
+    storageSubject(
+      () => createLvmDriver(chain, host),
+      async () => {},
+    ),
+  );
+});
+
+it('disks with snapshots, templates and clones that Proxmox VE has made', async () => {
+  const make = (name: string, ...args: readonly string[]) =>
+    run('lvcreate', ['--yes', '--name', name, ...args]);
+  const write = (name: string, format: string, byte: number) =>
+    run('qemu-io', ['-f', format, '-c', `write -q -P ${byte} 1M 4k`, `/dev/data/${name}`]);
+  const thin = ['--virtualsize', '4M', '--thinpool', 'data/pool'];
+  await make('vm-100-disk-0', ...thin);
+  await write('vm-100-disk-0', 'raw', 7);
+  await make('snap_vm-100-disk-0_before', '--permission', 'r', '--snapshot', 'data/vm-100-disk-0');
+  await write('vm-100-disk-0', 'raw', 8);
+  await make('base-101-disk-0', ...thin);
+  await write('base-101-disk-0', 'raw', 9);
+  await run('lvchange', ['--permission', 'r', '--setactivationskip', 'y', 'data/base-101-disk-0']);
+  await run('lvchange', ['--activate', 'n', 'data/base-101-disk-0']);
+  const clone = ['--permission', 'rw', '--setactivationskip', 'n', '--snapshot', 'data/base-101-disk-0'];
+  await make('vm-102-disk-0', ...clone);
+
+  const pool = storageSubject(
+    () => createLvmThinDriver(config('lvmthin', { thinpool: 'pool' }), host),
+    async () => {},
+  );
+  const names = (await pool.driver.list()).map(({ name, vmid }) => `${name} ${vmid}`);
+  expect(names.sort()).toEqual(['base-101-disk-0 101', 'vm-100-disk-0 100', 'vm-102-disk-0 102']);
+  expect(await pool.driver.snapshotList('vm-100-disk-0')).toEqual(['before']);
+  expect(await pool.peek('vm-100-disk-0', mib)).toBe(8);
+  await pool.driver.snapshotRollback('vm-100-disk-0', 'before');
+  expect(await pool.peek('vm-100-disk-0', mib)).toBe(7);
+  expect(await pool.peek('vm-102-disk-0', mib)).toBe(9);
+  expect(await pool.peek(await pool.driver.linkedClone('base-101-disk-0', 103), mib)).toBe(9);
+
+  const thick = ['--size', '8M', '--addtag', 'pve-vm-200', '--addtag', '@pve-vm-200-disk-0.qcow2', 'data'];
+  const [current, kept] = ['vm-200-disk-0.qcow2', 'snap_vm-200-disk-0_one.qcow2'];
+  await make(current, ...thick);
+  await run('qemu-img', ['create', '-q', '-f', 'qcow2', `/dev/data/${current}`, '4096K']);
+  await write(current, 'qcow2', 7);
+  await run('lvrename', ['data', current, kept]);
+  await make(current, ...thick);
+  const backed = ['-F', 'qcow2', '-b', kept, '-o', 'extended_l2=on,cluster_size=128k'];
+  await run('qemu-img', ['create', '-q', ...backed, '-f', 'qcow2', `/dev/data/${current}`]);
+  await write(current, 'qcow2', 8);
+
+  const chain = storageSubject(
+    () => createLvmDriver(config('lvm', { 'snapshot-as-volume-chain': '1', tagged_only: '1' }), host),
+    async () => {},
+  );
+  expect(await chain.driver.list()).toMatchObject([{ name: current, vmid: 200, size: 4 * mib }]);
+  expect(await chain.driver.snapshotList(current)).toEqual(['one']);
+  expect(await chain.peek(current, mib)).toBe(8);
+  await chain.driver.snapshotRollback(current, 'one');
+  expect(await chain.peek(current, mib)).toBe(7);
+  await chain.driver.remove(current);
+  expect(await chain.driver.list()).toEqual([]);
+});

@@ -1,0 +1,130 @@
+/** Constant use of a node: each of these does one thing after another, as its random numbers say, until it is told to rest. */
+import { request } from 'node:https';
+import { type ApiSession, CallError } from '../../support/node/api-session.ts';
+import type { TestNode } from '../../support/node/node.ts';
+import { sleep } from '../../support/node/wait.ts';
+import { openTerminal, rfbGreeting } from '../../support/vm/console-client.ts';
+import type { Random } from '../fuzz/random.ts';
+import { absent, type Facts } from './facts.ts';
+
+export interface Place {
+  readonly node: TestNode;
+  readonly admin: ApiSession;
+  readonly facts: Facts;
+}
+
+export type Activity = (place: Place, random: Random) => Promise<void>;
+
+/** Creates, changes and removes users. */
+export const users: Activity = async ({ admin, facts }, random) => {
+  const userid = `u${random.below(8)}@pve`;
+  const comment = `c${random.below(1e6)}`;
+  const subject = `user ${userid}`;
+  if (facts.possible(subject).has(absent)) {
+    await facts.change(subject, comment, () => admin.call('POST', '/access/users', { userid, comment }));
+  } else if (random.chance(0.2)) {
+    await facts.change(subject, absent, () => admin.call('DELETE', `/access/users/${userid}`));
+  } else {
+    await facts.change(subject, comment, () => admin.call('PUT', `/access/users/${userid}`, { comment }));
+  }
+};
+
+/** A life of guests with numbers from `first` on. */
+export const guests =
+  (kind: 'qemu' | 'lxc', first: number): Activity =>
+  async ({ node, admin, facts }, random) => {
+    const vmid = first + random.below(3);
+    const [path, subject, power] = [
+      `${node.path}/${kind}/${vmid}`,
+      `${kind} ${vmid}`,
+      `power ${kind} ${vmid}`,
+    ];
+    const description = `d${random.below(1e6)}`;
+    const run = (verb: 'POST' | 'DELETE', rest: string, parameters = {}) =>
+      admin.run(verb, `${path}${rest}`, parameters, 30);
+    if (facts.possible(subject).has(absent)) {
+      const made = kind === 'qemu' ? virtualMachine : container;
+      await facts.change(subject, description, () =>
+        admin.run('POST', `${node.path}/${kind}`, { vmid, description, ...made }, 30),
+      );
+      return;
+    }
+    const running = facts.possible(power).has('running');
+    const choice = random.next();
+    if (choice < 0.3) {
+      const [state, action] = running ? [absent, 'stop'] : ['running', 'start'];
+      await facts.change(power, state, () => run('POST', `/status/${action}`));
+    } else if (choice < 0.6) {
+      await facts.change(subject, description, () => admin.call('PUT', `${path}/config`, { description }));
+    } else if (choice < 0.8 && kind === 'qemu') {
+      const snapname = `s${random.below(2)}`;
+      const snapshot = `snapshot ${vmid} ${snapname}`;
+      if (facts.possible(snapshot).has(absent)) {
+        await facts.change(snapshot, 'there', () => run('POST', '/snapshot', { snapname }));
+      } else await facts.change(snapshot, absent, () => run('DELETE', `/snapshot/${snapname}`));
+    } else if (!running) {
+      await facts.change(subject, absent, () => run('DELETE', ''));
+      if (!facts.possible(subject).has(absent)) return;
+      for (const snapname of ['s0', 's1']) facts.allow(`snapshot ${vmid} ${snapname}`, absent);
+    }
+  };
+
+const virtualMachine = { memory: 16, serial0: 'socket', scsi0: 'local:1' };
+const container = { ostemplate: 'local:vztmpl/busybox.tar.gz', rootfs: 'local:0.03', memory: 32, swap: 0 };
+
+/** Opens consoles of whatever runs and goes away again, often at once. */
+export const consoles: Activity = async ({ node, admin, facts }, random) => {
+  const running = facts
+    .subjects()
+    .filter((one) => one.startsWith('power ') && facts.possible(one).has('running'));
+  if (running.length === 0) return sleep(100);
+  const [, kind, vmid] = random.pick(running).split(' ');
+  const path = `${node.path}/${kind}/${vmid}`;
+  if (random.chance(0.5)) await rfbGreeting(admin, path);
+  else {
+    const terminal = await openTerminal(admin, path);
+    terminal.resize(80 + random.below(40), 24);
+    if (random.chance(0.5)) await sleep(random.below(300));
+    terminal.close();
+  }
+};
+
+/** Uploads images of up to 8 MiB and removes them. */
+export const uploads: Activity = async ({ node, admin, facts }, random) => {
+  const name = `f${random.below(3)}.iso`;
+  const [subject, storage] = [`file ${name}`, `${node.path}/storage/local`];
+  if (!facts.possible(subject).has(absent)) {
+    await facts.change(subject, absent, () => admin.run('DELETE', `${storage}/content/iso/${name}`, {}, 30));
+    return;
+  }
+  const content = Buffer.alloc(1 + random.below(8 * 1024 * 1024), 'x');
+  await facts.change(subject, String(content.length), async () => {
+    const answer = await admin.upload(`${storage}/upload`, name, content, { content: 'iso' });
+    if (answer.status !== 200) throw new Error(`${answer.status} ${answer.reason}`);
+    const { data } = JSON.parse(answer.body.toString()) as { data: string };
+    const { exitstatus } = await admin.taskEnd(data, 30);
+    // What is no image of a CD gets a warning.
+    if (!/^(OK|WARNINGS.*)$/.test(exitstatus)) throw new Error(exitstatus);
+  });
+};
+
+/** Follows the node's events and reads lists, as open pages do. */
+export const readers: Activity = async ({ node, admin }, random) => {
+  const path = random.pick(['/cluster/resources', '/cluster/tasks', '/access/users', `${node.path}/status`]);
+  const answer = await admin.answer('GET', path);
+  if (answer.status === 400 || answer.status === 403) throw new CallError(path, answer, {});
+  if (random.chance(0.3)) await followEvents(admin, random.below(1000));
+};
+
+/** Leaves the stream in the middle. */
+async function followEvents(admin: ApiSession, time: number): Promise<void> {
+  const stream = request(`${admin.client.url}/api2/json/cluster/events`, {
+    headers: admin.headers,
+    rejectUnauthorized: false,
+  });
+  stream.on('error', () => {});
+  stream.on('response', (response) => response.on('error', () => {}).resume());
+  stream.end();
+  await sleep(time);
+  stream.destroy();
+}

@@ -1,0 +1,252 @@
+/**
+ * Options of changing methods by which a caller can name what belongs to somebody else. Each has a value of the caller's
+ * own, with which the call is not refused, and foreign ones, with which it is: permissions.test.ts tries them all.
+ * `./ryokan check` fails for an option that stands neither here nor among those that refer to nothing.
+ */
+import { allMethods, type Method } from '../../../packages/api/src/method.ts';
+
+export interface Reference {
+  /** Absent when nobody but root@pam may use the option at all: the call without it counts then. */
+  readonly own?: string;
+  readonly foreign: readonly string[];
+  /** What else a call with a foreign value says. */
+  readonly besides?: Readonly<Record<string, string>>;
+  /** Tried as an administrator of all storages and mappings, who may not give away any folder either. */
+  readonly asKeeper?: true;
+}
+
+/**
+ * What the world of the test has (see test/integration/access/foreign-value-calls.ts): mine and theirs of each kind. VM 200, 202 and container 201 are
+ * the caller's, 100 and 101 are not; of the bridge `vmbr8` the caller may use VLAN 5.
+ */
+/** The same word for something that is nobody's: the pool of a storage is one of Ceph or ZFS. */
+const elsewhere: Reference = { foreign: [] };
+const storage: Reference = { own: 'mine', foreign: ['theirs'] };
+const disk: Reference = {
+  own: 'mine:1',
+  foreign: ['theirs:1', 'theirs:100/vm-100-disk-0.qcow2', '/dev/sda', 'mine:0,import-from=theirs:iso/x.iso'],
+};
+const mapped = (raw: string): Reference => ({ own: 'mapping=mine', foreign: ['mapping=theirs', raw] });
+const rootOnly = (value: string): Reference => ({ foreign: [value] });
+
+/** By `area:option`, `method:option` or `option`; the most exact one counts. Numbers at the end of options are left out. */
+export const references: Readonly<Record<string, Reference>> = {
+  vmid: { own: '200', foreign: ['100'] },
+  'lxc:vmid': { own: '201', foreign: ['101'] },
+  'qemu.create:vmid': { own: '210', foreign: ['110'] },
+  'lxc.create:vmid': { own: '211', foreign: ['110'] },
+  newid: { own: '210', foreign: ['110'], besides: { pool: 'theirs' } },
+  'lxc:newid': { own: '211', foreign: ['110'], besides: { pool: 'theirs' } },
+  'target-vmid': { own: '202', foreign: ['100'] },
+  'lxc:target-vmid': { own: '203', foreign: ['101'] },
+  vms: { own: '200', foreign: ['100', '200,100'] },
+  'bulk:vms': { own: '200', foreign: ['100'] },
+  pool: { own: 'mine', foreign: ['theirs'] },
+  'storage:pool': elsewhere,
+  poolid: { own: 'mine', foreign: ['theirs'] },
+  storage,
+  'import-working-storage': storage,
+  'target-storage': storage,
+  statestorage: storage,
+  vmstatestorage: storage,
+  ...{ ide: disk, sata: disk, scsi: disk, virtio: disk },
+  efidisk: { own: 'mine:1', foreign: ['theirs:1', 'theirs:100/vm-100-disk-0.qcow2'] },
+  tpmstate: { own: 'mine:1,version=v2.0', foreign: ['theirs:1,version=v2.0'] },
+  unused: { foreign: ['theirs:100/vm-100-disk-0.qcow2'] },
+  cdrom: { own: 'none', foreign: ['theirs:iso/x.iso', 'cdrom'] },
+  cicustom: { own: 'user=mine:snippets/a.yaml', foreign: ['user=theirs:snippets/a.yaml'] },
+  hookscript: rootOnly('mine:snippets/a.yaml'),
+  net: {
+    own: 'virtio,bridge=vmbr8,tag=5',
+    foreign: ['virtio,bridge=vmbr8', 'virtio,bridge=vmbr8,tag=6', 'virtio,bridge=vmbr8,tag=5,trunks=6'],
+  },
+  'lxc:net': {
+    own: 'name=eth0,bridge=vmbr8,tag=5',
+    foreign: [
+      'name=eth0,bridge=vmbr8',
+      'name=eth0,bridge=vmbr8,tag=6',
+      'name=eth0,bridge=vmbr8,tag=5,trunks=6',
+    ],
+  },
+  hostpci: mapped('0000:01:00.0'),
+  usb: mapped('host=1234:5678'),
+  virtiofs: { own: 'mine', foreign: ['theirs'] },
+  cpu: { own: 'host', foreign: ['custom-theirs'] },
+  serial: { own: 'socket', foreign: ['/dev/ttyS0'] },
+  parallel: rootOnly('/dev/parport0'),
+  args: rootOnly('-drive file=/dev/sda'),
+  ivshmem: rootOnly('size=1,name=100'),
+  rootfs: { foreign: ['theirs:1', '/srv'] },
+  'lxc.create:rootfs': { own: 'mine:1', foreign: ['theirs:1', '/srv'] },
+  mp: {
+    own: 'mine:1,mp=/a',
+    foreign: ['theirs:1,mp=/a', 'theirs:101/vm-101-disk-0.raw,mp=/a', '/srv,mp=/a', '/dev/sda,mp=/a'],
+  },
+  dev: rootOnly('/dev/sda'),
+  ostemplate: { own: 'mine:vztmpl/x.tar.gz', foreign: ['theirs:vztmpl/x.tar.gz'] },
+  'storage.content:volume': { own: 'iso/x.iso', foreign: ['iso/x.iso'], besides: { storage: 'theirs' } },
+  'storage.content.copy:target': { own: 'mine:iso/y.iso', foreign: ['theirs:iso/y.iso'] },
+  targetstorage: rootOnly('theirs'),
+  'qemu.migrate:targetstorage': { foreign: ['theirs'] },
+  'qemu.remoteMigrate:target-storage': elsewhere,
+  'lxc.remoteMigrate:target-storage': elsewhere,
+  'qemu.remoteMigrate:target-vmid': elsewhere,
+  'lxc.remoteMigrate:target-vmid': elsewhere,
+  'qemu.tunnel:vmid': { foreign: ['100'] },
+  'lxc.tunnel:vmid': { foreign: ['101'] },
+  'qemu.tunnel:storages': { foreign: ['theirs'] },
+  'lxc.tunnel:storages': { foreign: ['theirs'] },
+  migratedfrom: rootOnly('pve2'),
+  stateuri: rootOnly('tcp'),
+  'cluster.mapping.pci:id': { own: 'mine', foreign: ['theirs'] },
+  'cluster.mapping.usb:id': { own: 'mine', foreign: ['theirs'] },
+  'cluster.mapping.dir:id': { own: 'mine', foreign: ['theirs'] },
+  'cluster.mapping.dir:map': {
+    own: 'node=test1,path=/srv/ryokan-none',
+    foreign: ['node=test1,path=/etc', 'node=test1,path=/var/lib'],
+    asKeeper: true,
+  },
+  'ha.rebalance:moves': { own: '200:pve9', foreign: ['100:pve9'] },
+  'backup.prune:vmid': { own: '200', foreign: ['100'], besides: { storage: 'theirs' } },
+  'backup.restoreConfig:vmid': { foreign: ['100'] },
+  'backup.restoreDisk:vmid': { foreign: ['100'] },
+  'copy-to': { foreign: ['theirs'] },
+  'backup.copy:storage': { foreign: ['theirs'], besides: { target: 'theirs' } },
+  'backup.copy:target': { foreign: ['theirs'] },
+  // Whoever administers both storages may copy all backups.
+  'backup.copy:vmid': elsewhere,
+  fleecing: { own: 'storage=mine', foreign: ['storage=theirs'] },
+  dumpdir: rootOnly('/root'),
+  tmpdir: rootOnly('/root'),
+  script: rootOnly('mine:snippets/a.yaml'),
+  'job-id': rootOnly('one'),
+  userid: { own: 'member@pve', foreign: ['stranger@pve'] },
+  'access.userCreate:userid': { own: 'new@pve', foreign: ['new@pam'] },
+  groupid: { own: 'mine', foreign: ['theirs'] },
+  'access.userCreate:groups': { own: 'mine', foreign: ['theirs'] },
+  'access.userUpdate:groups': { own: 'mine', foreign: ['theirs'] },
+  'access.aclUpdate:path': { own: '/vms/200', foreign: ['/vms/100', '/storage/theirs', '/pool/theirs', '/'] },
+  'storage.create:path': { own: '/srv/ryokan-none', foreign: ['/root', '/var/lib', '/home'], asKeeper: true },
+};
+
+/** Why an option refers to nothing that could be another's, or where it is tried instead. */
+const others: Readonly<Record<string, string>> = {
+  'a text, a number or a switch of the object itself':
+    'volume agent amd-sev audio bios boot bootdisk ciuser cipassword cmd-opts comment command ' +
+    'description digest target-digest disk entrypoint env features filename hostname hotplug hv-vendor-id idlist ' +
+    'input-data intel-tdx ipconfig key machine memory name nameserver notes numa phys-bits reported-model flags ' +
+    'rng searchdomain size smbios snapname spice_enhancements ssh-public-keys sshkeys startdate startup tags text ' +
+    'timezone vga vmgenid watchdog affinity delete revert file force-cpu migration_network checksum content ' +
+    'firstname lastname email keys tokenid privs schedule remove-vanished cputype',
+  'a rule of the firewall that the caller may change, with names that it may use':
+    'cidr action dest dport group icmp-type iface log_ratelimit macro proto rename source sport',
+  'the caller itself: its login, password, session or second factor':
+    'authid challenge code confirmation-password id otp password redirect-url state tfa-challenge totp username value vncticket',
+  'the node that does it': 'node nodes target target_node proxy',
+  'bridges of another cluster, and those of a guest that arrives, whose rights are asked with its configuration':
+    'target-bridge bridges',
+  'an address: what `url-reach` allows, see templates.test.ts and storage-download.test.ts':
+    'url reference mirror suite target-endpoint',
+  'from the catalogue of the datacenter': 'template',
+  'the upload that the gateway has received: bad-input-uploads.test.ts': 'tmpfilename',
+  'a task: limited-rights.test.ts': 'upid',
+  'who gets a right, not what: giving more than one has is tried in delegation.test.ts':
+    'users tokens roles roleid path groups',
+  'root@pam founds and joins clusters; a joining node shows a token':
+    'addresses clustername fingerprint authority join-token link new_node_ip public-key second-ip',
+  'nodes of a cluster call each other as root@pam': 'connections offer from vmids',
+  'a backup, which only those restore who may read it: backup.test.ts': 'archive',
+  'what a backup leaves out, and when a job runs': 'exclude exclude-path notes-template starttime dow',
+  'who is told of a backup, and what has no effect': 'mailto performance',
+  'text on the console of a guest that the caller may restore': 'marker screen-marker',
+  'administrators of notifications':
+    'mailto-user author from-address match-severity match-field match-calendar',
+  'root@pam enters whole documents': 'config',
+  'root@pam sends volumes as streams': 'snapshot base host',
+  'a device that administrators of mappings lend': 'map',
+  'administrators of the datacenter': [
+    'bwlimit consent-text crs email_from ha http_proxy location mac_prefix migration next-id notify registered-tags',
+    'replication tag-style template-catalogue u2f user-tag-access webauthn',
+  ].join(' '),
+  'administrators of high availability, who hold a right on the whole datacenter': 'sid resources rule',
+  'administrators of the node': [
+    'address bond-primary bridge_ports bridge_vids comments confirmation-code data dns gateway netmask nf_conntrack_helpers ovs_bonds ovs_bridge ovs_options',
+    'ovs_ports search slaves vlan-raw-device',
+  ].join(' '),
+  'administrators of storages; folders are judged in node-folders.test.ts':
+    'content-dirs is_mountpoint prune-backups type export share vgname thinpool portal options subdir data-pool ' +
+    'namespace datastore bucket endpoint region prefix encryption-key master-pubkey immutable-days monhost keyring blocksize mountpoint',
+  'administrators of the node: its disks, and never one in use':
+    'uuid device devices volume-group draid-config',
+  'administrators of realms: realms.test.ts':
+    'acr-values audiences base_dn bind_dn capath cert certkey client-id client-key domain filter group_classes group_dn ' +
+    'group_filter group_name_attr groups-claim issuer-url prompt realm scopes server sync-defaults-options sync_attributes ' +
+    'tfa user_attr user_classes username-claim',
+};
+const referToNothing = new Map(
+  Object.entries(others).flatMap(([reason, names]) =>
+    names.split(' ').map((name) => [name, reason] as const),
+  ),
+);
+
+/** Switches, numbers and choices refer to nothing; VMIDs are numbers that do. */
+function isPlain(schema: object): boolean {
+  const { type, enum: choices, format } = schema as { type?: string; enum?: unknown; format?: string };
+  if (format === 'pve-vmid') return false;
+  return choices !== undefined || type === 'boolean' || type === 'integer' || type === 'number';
+}
+
+const baseName = (option: string): string => option.replace(/\d+$/, '');
+
+export interface ForeignCase extends Reference {
+  readonly method: Method;
+  readonly option: string;
+}
+
+/** The reference behind an option: that of the method, of an area (`cluster.mapping.dir`, `lxc`), of the name alone. */
+function referenceOf(
+  { id }: Method,
+  option: string,
+): readonly [key: string, reference: Reference] | undefined {
+  const parts = id.split('.');
+  const areas = parts.map((_part, i) => `${parts.slice(0, parts.length - i).join('.')}:${baseName(option)}`);
+  const key = [...areas, baseName(option)].find((one) => Object.hasOwn(references, one));
+  return key === undefined ? undefined : [key, references[key] as Reference];
+}
+
+/** Every option that refers to something, of every changing method; of numbered ones the first. */
+export function foreignCases(methods: readonly Method[] = allMethods()): ForeignCase[] {
+  return methods
+    .filter(({ verb }) => verb !== 'GET')
+    .flatMap((method) =>
+      Object.keys(method.params.properties)
+        .filter((option) => !/[1-9]$|\d0$/.test(option))
+        .flatMap((option) => {
+          const [, reference] = referenceOf(method, option) ?? [];
+          return reference && reference.foreign.length > 0 && !isPlain(method.params.properties[option] ?? {})
+            ? [{ method, option, ...reference }]
+            : [];
+        }),
+    );
+}
+
+/** What `./ryokan check` finds missing, and entries that no option has any more. */
+export function unclassifiedOptions(methods: readonly Method[] = allMethods()): string[] {
+  const unused = new Set([...Object.keys(references), ...referToNothing.keys()]);
+  const missing = new Set<string>();
+  for (const method of methods.filter(({ verb }) => verb !== 'GET')) {
+    for (const [option, schema] of Object.entries(method.params.properties)) {
+      const [key] = referenceOf(method, option) ?? [];
+      const name = baseName(option);
+      unused.delete(key ?? name);
+      if (key === undefined && !isPlain(schema) && !referToNothing.has(name))
+        missing.add(`${method.id}: ${option}`);
+    }
+  }
+  return [
+    ...[...missing].map(
+      (one) => `${one}: can it name what belongs to others? Say so in test/support/access/foreign-values.ts`,
+    ),
+    ...[...unused].map((one) => `test/support/access/foreign-values.ts: no option is called '${one}'`),
+  ];
+}

@@ -1,0 +1,82 @@
+/** Nodes of one cluster on this machine, each with an address of its own on loopback and a data folder of its own. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
+import { signalProcess, waitForExit } from '../../../packages/server/src/host/process/terminate.ts';
+import { projectRoot } from '../node/node.ts';
+
+/** Any free part of 127.0.0.0/8: files of tests run at the same time. */
+const network = () => `127.${100 + Math.floor(Math.random() * 100)}.${Math.floor(Math.random() * 250)}`;
+
+export class ClusterNode {
+  constructor(
+    readonly name: string,
+    readonly address: string,
+    readonly data: string,
+    /** Whose `./ryokan` it runs. */
+    public checkout = projectRoot,
+  ) {}
+
+  /** `more`: options of `./ryokan up` that it keeps for later starts. */
+  async up(...more: string[]): Promise<void> {
+    const args = ['--listen', this.address, '--port', '8006', '--node', this.name, '--detach', ...more];
+    await run(join(this.checkout, 'ryokan'), ['up', '--data', this.data, ...args], { timeout: 600_000 });
+  }
+
+  /** Runs the command line client on this node. */
+  async cli(...args: string[]): Promise<string> {
+    const env = { ...process.env, RYOKAN_DATA: this.data };
+    return (await run(join(this.checkout, 'ryokan'), args, { env, timeout: 120_000 })).stdout;
+  }
+
+  async get<T>(path: string): Promise<T> {
+    return JSON.parse(await this.cli('pvesh', 'get', path, '--output-format', 'json')) as T;
+  }
+
+  /** Ends a process of this node at once: `daemon` (its gateway goes with it) or `etcd`. */
+  async kill(name: 'daemon' | 'etcd'): Promise<void> {
+    const process = readPidFile(join(this.data, 'run', `${name}.pid`));
+    if (!process) return;
+    signalProcess(process, 'SIGKILL');
+    await waitForExit(process, 10_000);
+  }
+
+  async stop(): Promise<void> {
+    await this.kill('daemon');
+    await this.kill('etcd');
+    rmSync(this.data, { recursive: true, force: true });
+  }
+}
+
+export function clusterNodes(count: number): ClusterNode[] {
+  const subnet = network();
+  return Array.from(
+    { length: count },
+    (_, index) =>
+      new ClusterNode(
+        `pve${index + 1}`,
+        `${subnet}.${index + 1}`,
+        mkdtempSync(join(tmpdir(), `ryokan-cluster-${index + 1}-`)),
+      ),
+  );
+}
+
+/** Joins `node` to the cluster of `member`, as a person would with the token that it prints. */
+export async function joinCluster(node: ClusterNode, member: ClusterNode): Promise<void> {
+  const made = JSON.parse(await member.cli('pvecm', 'token', '--output-format', 'json')) as {
+    readonly token: string;
+    readonly hostname: string;
+    readonly fingerprint: string;
+  };
+  await node.cli(
+    'pvecm',
+    'add',
+    made.hostname,
+    '--fingerprint',
+    made.fingerprint,
+    '--join-token',
+    made.token,
+  );
+}

@@ -1,0 +1,192 @@
+/**
+ * The system of kernel-lab.ts on a kernel that is a program of this machine (User-Mode Linux): it needs no virtualization and
+ * runs programs natively: tests of file servers take a tenth of the time that an emulated processor needs. Starting a program is
+ * what costs most here, so that LVM gains less.
+ * It has device mapper and the clients and servers of NFS, CIFS and iSCSI, but no ZFS and only one processor.
+ */
+import { appendFileSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { cachedAsset } from '../images/asset-cache.ts';
+import { projectRoot } from '../node/node.ts';
+import { buildQuickFork, bundleInside, labImage } from './kernel-lab.ts';
+
+/** Debian's package, unpacked: usr/bin/linux.uml and usr/lib/uml/modules. */
+async function userModeKernel(cacheDir: string): Promise<string> {
+  const show = await run('apt-cache', ['show', '--no-all-versions', 'user-mode-linux']);
+  const version = /^Version: (.*)$/m.exec(show.stdout)?.[1] ?? '';
+  return cachedAsset(cacheDir, {
+    name: 'user-mode-linux',
+    inputs: { revision: 1, version },
+    async build(directory) {
+      await run('apt-get', ['download', `user-mode-linux=${version}`], { cwd: directory, timeout: 120_000 });
+      const file = (await readdir(directory)).find((name) => name.endsWith('.deb')) ?? '';
+      await run('dpkg-deb', ['-x', join(directory, file), directory]);
+      await rm(join(directory, file));
+    },
+  });
+}
+
+/** Before the exit code of the script. */
+const lastWords = 'The script ended with exit code ';
+
+/** The first process of the system. This machine's files are at /host. */
+const init = (kernel: string, script: string) => `
+export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
+mount -t proc proc /proc
+mount -t sysfs sys /sys
+mkdir -p /dev/pts /dev/shm
+mount -t devpts pts /dev/pts
+mount -t tmpfs run /run
+mount -t tmpfs tmp /tmp
+mkdir -p /run/lock /run/lvm
+mount -t hostfs -o / none /host
+modules=/lib/modules/$(uname -r)
+mkdir -p $modules '${projectRoot}'
+mount --bind "/host${kernel}/usr/lib/uml/modules/$(uname -r)" $modules
+mount --bind '/host${projectRoot}' '${projectRoot}'
+modprobe -a dm_mod dm_thin_pool dm_snapshot
+# Five hundred terminals of an old kind, at which LVM looks each time.
+rm -f /dev/[pt]ty[a-z]?
+/lib/systemd/systemd-udevd --daemon 2>/dev/null
+udevadm trigger --action=add --subsystem-match=block
+udevadm settle --timeout=20
+ip link set lo up
+(
+cd '${projectRoot}'
+${script}
+) > /dev/console 2>&1
+echo "${lastWords}$?" > /dev/console
+echo o > /proc/sysrq-trigger
+sleep 60
+`;
+
+export interface UserModeOptions {
+  /** Sizes in GiB of empty disks, or files that stay: /dev/ubdb, /dev/ubdc, … */
+  readonly disks: readonly (number | string)[];
+  /** Seconds. */
+  readonly timeout: number;
+  /** Called with each line of the output as it comes. */
+  readonly onLine?: (line: string) => void;
+}
+
+/** Boots the system, runs a shell script there and cuts its power; gives what the script printed. */
+export async function runInUserMode(
+  cacheDir: string,
+  script: string,
+  options: UserModeOptions,
+): Promise<string> {
+  const kernel = await userModeKernel(cacheDir);
+  const image = await labImage(cacheDir);
+  return runKernel(kernel, options, async (folder) => {
+    const steps = init(kernel, script);
+    // The shell reads it from a disk, which has whole sectors.
+    const first = join(folder, 'init');
+    await writeFile(first, steps.padEnd(Math.ceil(Buffer.byteLength(steps) / 512) * 512, '\n'));
+    const last = options.disks.length + 1;
+    return [
+      ...[`ubd0=${join(folder, 'root')},${join(image, 'root.ext4')}`, `ubd${last}=${first}`],
+      ...['root=/dev/ubda', 'rw', 'init=/bin/bash', '--', `/dev/ubd${String.fromCharCode(97 + last)}`],
+    ];
+  });
+}
+
+/** `prepare` gives the arguments that say which system it is. */
+async function runKernel(
+  kernel: string,
+  { disks, timeout, onLine = () => {} }: UserModeOptions,
+  prepare: (folder: string) => Promise<readonly string[]>,
+): Promise<string> {
+  const folder = await mkdtemp('/tmp/ryokan-user-mode-');
+  try {
+    const drives: string[] = [];
+    for (const [index, size] of disks.entries()) {
+      const path = typeof size === 'string' ? size : join(folder, `disk-${index}`);
+      if (typeof size === 'number') {
+        await writeFile(path, '');
+        await truncate(path, size * 1024 ** 3);
+      }
+      drives.push(`ubd${index + 1}=${path}`);
+    }
+    const args = [
+      ...['mem=1536M', ...drives, 'quiet', 'con=null', 'con0=null,fd:1', `uml_dir=${folder}`],
+      ...(await prepare(folder)),
+    ];
+    const env = { ...process.env, TMPDIR: '/dev/shm' };
+    const program = join(kernel, 'usr/bin/linux.uml');
+    const lines: string[] = [];
+    const take = (line: string) => {
+      lines.push(line);
+      onLine(line);
+    };
+    const options = { timeout: timeout * 1000, env, onLine: take };
+    // It ends with the test, however that ends.
+    await run('setpriv', ['--pdeathsig', 'KILL', program, ...args], options).catch((error: unknown) => {
+      // Some kernels abort once they have switched themselves off.
+      if (!lines.some((line) => line.startsWith(lastWords))) throw error;
+    });
+    const [output = '', code] = lines.join('\n').split(lastWords);
+    if (!code?.startsWith('0')) throw new Error(output);
+    return output;
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+/**
+ * The same kernel on this machine's own files, which it can only read: ready in a second, and no image has to be made. For a few tests of LVM.
+ * `name`: a file of test/lab/inside.
+ */
+export async function runTestsOnOwnFiles(
+  cacheDir: string,
+  name: string,
+  options: UserModeOptions,
+): Promise<string> {
+  const kernel = await userModeKernel(cacheDir);
+  const program = await bundleInside(`${name}.test`);
+  const quickFork = await buildQuickFork();
+  return runKernel(kernel, options, async (folder) => {
+    const modules = join(folder, 'lib/modules');
+    await mkdir(dirname(modules), { recursive: true });
+    await symlink(join(kernel, 'usr/lib/uml/modules'), modules);
+    const script = join(folder, 'init');
+    const first = `export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/run TMPDIR=/run LVM_SYSTEM_DIR=/run/lvm
+mount -t proc proc /proc
+mount -t sysfs sys /sys
+mount -t tmpfs run /run
+mkdir -p /run/lock /run/lvm
+modprobe -d '${folder}' -a dm_mod dm_thin_pool dm_snapshot
+rm -f /dev/[pt]ty[a-z]?
+cd '${projectRoot}'
+LD_PRELOAD='${quickFork}' '${process.execPath}' '${program}' > /dev/console 2>&1
+echo "${lastWords}$?" > /dev/console
+echo o > /proc/sysrq-trigger
+sleep 60
+`;
+    await writeFile(script, first);
+    return ['root=/dev/root', 'rootfstype=hostfs', 'rootflags=/', 'ro', 'init=/bin/bash', '--', script];
+  });
+}
+
+/** Runs a file of test/lab/inside there, as KernelLab.runTests does; the output also grows in test-output/NAME-ONLY.log. */
+export async function runTestsInUserMode(
+  cacheDir: string,
+  name: string,
+  only: string,
+  options: UserModeOptions,
+): Promise<string> {
+  const program = await bundleInside(`${name}.test`);
+  await bundleInside('driver-process');
+  const disks = options.disks.map((_, index) => `/dev/ubd${String.fromCharCode(98 + index)}`).join(' ');
+  const log = join(projectRoot, 'test-output', `${name}-${only.trim().replace(/\W+/g, '-')}.log`);
+  await writeFile(log, '');
+  const quickFork = await buildQuickFork();
+  const script = `export RYOKAN_NETWORK_STORAGE='${join(projectRoot, 'dist/network-storage.js')}'
+# QEMU's NFS client, which the system itself does not have.
+cp -n /host/usr/lib/x86_64-linux-gnu/libnfs.so.* /usr/lib/x86_64-linux-gnu/
+export QEMU_MODULE_DIR=/host/usr/lib/x86_64-linux-gnu/qemu
+export RYOKAN_STORAGE_PATIENCE=4 LAB_DISKS='${disks}'
+LD_PRELOAD='${quickFork}' /host${process.execPath} '${program}' '${only}'`;
+  return runInUserMode(cacheDir, script, { ...options, onLine: (line) => appendFileSync(log, `${line}\n`) });
+}

@@ -1,0 +1,225 @@
+/**
+ * A machine whose network a test may change: a network namespace with the real ifupdown2 and an /etc of its own, a network
+ * around it with a gateway, and a guest on its bridge. The kernel of the machine below has to do for it: VLANs and bonds
+ * are tested in the lab.
+ */
+import { existsSync } from 'node:fs';
+import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { cachedAsset, testCacheDir } from '../images/asset-cache.ts';
+import { type ApiSession, logIn } from '../node/api-session.ts';
+import { projectRoot } from '../node/node.ts';
+import { createNamespace, type NetworkNamespace } from './network-namespace.ts';
+import { openPortRelay, type PortRelay } from './port-relay.ts';
+
+/** Bound over the machine's own folders, for the programs of one call only. */
+const withOwnFiles = [
+  'sh',
+  '-ec',
+  `mount --bind "$1/etc" /etc
+mount --bind "$1/run" /run
+mkdir -p /run/network
+if [ -e "$1/usr" ]; then
+  mount -t overlay overlay -o "lowerdir=$1/usr:/usr" /usr
+  mount -t overlay overlay -o "lowerdir=$1/var:/var/lib" /var/lib
+  for name in dhcp NetworkManager; do mount --bind "$1/var/$name" "/var/lib/$name"; done
+fi
+PATH="$1/bin:$PATH"
+shift
+exec "$@"`,
+  'sh',
+];
+
+/** How the machine is configured, and what is around it. */
+export interface NetworkPlan {
+  /** Its /etc/network/interfaces. */
+  readonly interfaces: string;
+  /** Ports that have a cable to the network around it, where they end in out0, out1, … */
+  readonly ports: readonly string[];
+  /** Lines of `ip -batch` for the network around it, which has the gateway 198.51.100.1. */
+  readonly around: readonly string[];
+  /** Connects the guest's device veth900i0, as the product would. Lines of a shell script. */
+  readonly connectGuest: string;
+  /** The address of the guest. */
+  readonly guest: string;
+  /** Debian packages that only this machine has, their dependencies included that are missing here. */
+  readonly packages?: readonly string[];
+}
+
+const interfaces = `# Written by hand
+auto lo
+iface lo inet loopback
+
+iface eno1 inet manual
+
+# Management
+auto vmbr0
+iface vmbr0 inet static
+	address 198.51.100.10/24
+	gateway 198.51.100.1
+	bridge-ports eno1
+	bridge-stp off
+	bridge-fd 0
+`;
+
+export const onePort: NetworkPlan = {
+  interfaces,
+  ports: ['eno1', 'eno2'],
+  // Nothing is plugged into the second port: by way of it the two machines would still hear each other.
+  around: ['address add 198.51.100.1/24 dev out0', 'link set out1 down'],
+  connectGuest: 'ip link set veth900i0 master vmbr0 up',
+  guest: '198.51.100.20/24',
+};
+
+/** The packages' files: installed they would replace the network management of the machine that runs the tests. */
+export async function packageFiles(names: readonly string[]): Promise<string> {
+  const { stdout } = await run('apt-cache', ['show', '--no-all-versions', ...names]);
+  const versions = [...stdout.matchAll(/^Version: (.*)$/gm)].map(([, version]) => version);
+  return cachedAsset(testCacheDir(), {
+    name: names[0] ?? '',
+    inputs: { revision: 2, names, versions },
+    async build(directory) {
+      await run('apt-get', ['download', ...names], { cwd: directory, timeout: 120_000 });
+      for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb')))
+        await run('dpkg-deb', ['--extract', join(directory, name), directory]);
+      // On an installed system these are links into /usr.
+      for (const name of ['bin', 'sbin', 'lib'].filter((one) => existsSync(join(directory, one))))
+        await cp(join(directory, name), join(directory, 'usr', name), { recursive: true });
+      const script = join(directory, 'usr/share/ifupdown2/__main__.py');
+      if (existsSync(script)) await chmod(script, 0o755);
+    },
+  });
+}
+
+/** Keeps the change on trial as the Web UI does: until the call comes over a connection that is newer than the change. */
+export async function keepNetwork(admin: ApiSession, code?: string): Promise<void> {
+  const path = '/nodes/machine/network/pending-change';
+  for (;;) {
+    try {
+      if (code === undefined) await admin.call('PUT', path);
+      else await admin.call('POST', path, { 'confirmation-code': code });
+      return;
+    } catch (error) {
+      if (!/older than the change/.test(String(error))) throw error;
+      await sleep(100);
+    }
+  }
+}
+
+export class NetworkMachine {
+  readonly inside: NetworkNamespace;
+  readonly outside: NetworkNamespace;
+  readonly guest: NetworkNamespace;
+  #relay: PortRelay | undefined;
+
+  private constructor(
+    /** All files of the machine. */
+    readonly folder: string,
+    private readonly plan: NetworkPlan,
+    [inside, outside, guest]: readonly [NetworkNamespace, NetworkNamespace, NetworkNamespace],
+  ) {
+    [this.inside, this.outside, this.guest] = [inside, outside, guest];
+  }
+
+  get dataDir(): string {
+    return join(this.folder, 'data');
+  }
+
+  /** The machine's /etc/network/interfaces. */
+  get interfaces(): string {
+    return join(this.folder, 'etc/network/interfaces');
+  }
+
+  static async create(plan: NetworkPlan = onePort): Promise<NetworkMachine> {
+    const folder = await mkdtemp('/tmp/rynm-');
+    await chmod(folder, 0o711);
+    const program = await packageFiles(['ifupdown2']);
+    await run('cp', ['-a', '/etc', folder]);
+    await cp(join(program, 'etc/network'), join(folder, 'etc/network'), { recursive: true });
+    const settings = join(folder, 'etc/network/ifupdown2/ifupdown2.conf');
+    const text = await readFile(settings, 'utf8');
+    await writeFile(settings, text.replace(/^state_dir=.*/m, 'state_dir=/run/network/'));
+    await writeFile(join(folder, 'etc/network/interfaces'), plan.interfaces);
+    await mkdir(join(folder, 'bin'));
+    for (const name of ['ifup', 'ifdown', 'ifreload', 'ifquery'])
+      await symlink(join(program, 'usr/share/ifupdown2/__main__.py'), join(folder, 'bin', name));
+    if (plan.packages) {
+      const more = await packageFiles(plan.packages);
+      await symlink(join(more, 'usr'), join(folder, 'usr'));
+      await cp(join(more, 'etc'), join(folder, 'etc'), { recursive: true });
+      for (const name of ['dhcp', 'NetworkManager'])
+        await mkdir(join(folder, 'var', name), { recursive: true });
+    }
+    return NetworkMachine.boot(folder, plan);
+  }
+
+  /** The machine with the files in `folder`, as it comes up after a boot. */
+  static async boot(folder: string, plan: NetworkPlan): Promise<NetworkMachine> {
+    await rm(join(folder, 'run'), { recursive: true, force: true });
+    await mkdir(join(folder, 'run'));
+    const names = [await createNamespace(), await createNamespace(), await createNamespace()] as const;
+    const machine = new NetworkMachine(folder, plan, names);
+    await machine.#connect();
+    return machine;
+  }
+
+  async #connect(): Promise<void> {
+    const { inside, outside, guest, plan } = this;
+    const cable = (name: string, to: NetworkNamespace, end: string) =>
+      inside.run('ip', 'link', 'add', name, 'type', 'veth', 'peer', 'name', end, 'netns', to.name);
+    for (const [at, port] of plan.ports.entries()) {
+      await cable(port, outside, `out${at}`);
+      await outside.run('ip', 'link', 'set', `out${at}`, 'up');
+    }
+    for (const line of plan.around) await outside.run('ip', ...line.split(' '));
+    await this.run('ifreload', '-a');
+    // What a container's network device looks like.
+    await cable('veth900i0', guest, 'eth0');
+    await guest.run('ip', 'address', 'add', plan.guest, 'dev', 'eth0');
+    await guest.run('ip', 'link', 'set', 'eth0', 'up');
+    await inside.run('sh', '-ec', plan.connectGuest);
+  }
+
+  /** Runs a program on the machine, with its /etc. */
+  run(program: string, ...args: string[]): Promise<string> {
+    const [first = '', ...own] = withOwnFiles;
+    return this.inside.run(first, ...own, this.folder, program, ...args);
+  }
+
+  /** Starts the node; resolves with a session that comes over the network around the machine. */
+  async startNode(): Promise<ApiSession> {
+    const command = ['up', '--data', this.dataDir, '--node', 'machine', '--port', '8006', '--detach'];
+    const checkout = process.env.RYOKAN_TEST_CHECKOUT ?? projectRoot;
+    await this.run(join(checkout, 'ryokan'), ...command);
+    this.#relay ??= await openPortRelay(this.outside, 8006, '198.51.100.10');
+    return logIn(this.url, 'admin@pve', await this.adminPassword());
+  }
+
+  /** Of the Web UI, by way of the network around the machine. */
+  get url(): string {
+    return `https://127.0.0.1:${this.#relay?.port}`;
+  }
+
+  async adminPassword(): Promise<string> {
+    return (await readFile(join(this.dataDir, 'initial-admin-password'), 'utf8')).trim();
+  }
+
+  /** Ends what runs there, and removes it. */
+  async remove(): Promise<void> {
+    await this.#relay?.close();
+    for (const namespace of [this.inside, this.outside, this.guest]) {
+      const { stdout } = await run('ip', ['netns', 'pids', namespace.name]);
+      for (const pid of stdout.split('\n').filter((line) => line !== '')) {
+        try {
+          process.kill(Number(pid), 'SIGKILL');
+        } catch {
+          // It ended in between.
+        }
+      }
+      await namespace.remove();
+    }
+    await rm(this.folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
+  }
+}

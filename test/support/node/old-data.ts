@@ -1,0 +1,49 @@
+/** The data folder that the old release wrote, kept as an archive: test/fixtures/old-data/record.ts made it. */
+import { randomBytes } from 'node:crypto';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { ensureSystemUsers } from '../../../packages/server/src/host/process/users.ts';
+import type { Picture } from '../../fixtures/old-data/picture.ts';
+import type { Logins } from '../../fixtures/old-data/record-access.ts';
+import { projectRoot } from './node.ts';
+
+export const archivePath = join(projectRoot, 'test/fixtures/old-data/01b17fb.tar.zst');
+
+/** Where the folders `data` and `layers`, another storage, were when they were recorded; files hold the path. */
+export const recordedRoot = '/tmp/ryn-01b17fb0';
+
+/** What its node answered then, and who can log in. */
+export const recordPath = join(projectRoot, 'test/fixtures/old-data/01b17fb.json');
+
+export interface Recorded {
+  readonly picture: Picture;
+  readonly logins: Logins;
+}
+
+/** Files that hold the path. */
+const withPath = ['data/config.db', 'data/node.db'];
+
+/** Unpacks the folders to a path of its own, as long as the recorded one, so that the path can be replaced in its files. */
+export async function unpackOldData(): Promise<string> {
+  const root = `/tmp/ryn-${randomBytes(4).toString('hex')}`;
+  // Files belong to them by name.
+  await ensureSystemUsers();
+  await mkdir(root);
+  const unpack = ['--use-compress-program', 'zstd -d --long=27', '-xpf', archivePath];
+  await run('tar', [...unpack, '-C', root]);
+  for (const name of withPath) await replacePath(join(root, name), root);
+  return root;
+}
+
+export async function readRecorded(): Promise<Recorded> {
+  return JSON.parse(await readFile(recordPath, 'utf8')) as Recorded;
+}
+
+async function replacePath(file: string, root: string): Promise<void> {
+  const content = await readFile(file);
+  const [old, now] = [Buffer.from(recordedRoot), Buffer.from(root)];
+  for (let at = content.indexOf(old); at >= 0; at = content.indexOf(old, at + now.length))
+    now.copy(content, at);
+  await writeFile(file, content);
+}

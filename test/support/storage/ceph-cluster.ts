@@ -1,0 +1,156 @@
+/**
+ * A Ceph cluster of real daemons on the loopback interface: one monitor, one manager, one OSD that keeps its objects in
+ * memory. Up in some five seconds.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { freePort } from '../node/node.ts';
+import { waitFor } from '../node/wait.ts';
+
+export class CephCluster {
+  private readonly daemons: ChildProcess[] = [];
+
+  private constructor(
+    private readonly folder: string,
+    /** `127.0.0.1:33300`, the monitor's address. */
+    readonly monitor: string,
+    /** Keyring of the user admin. */
+    readonly keyring: string,
+  ) {}
+
+  static async start(pool: string): Promise<CephCluster> {
+    const folder = await mkdtemp('/tmp/ryokan-ceph-');
+    // The daemons run as root here, but look for their folders as any user would.
+    await chmod(folder, 0o755);
+    const address = `127.0.0.1:${await freePort()}`;
+    const keyringPath = join(folder, 'keyring');
+    const caps = ['--cap', 'mon', 'allow *', '--cap', 'osd', 'allow *', '--cap', 'mgr', 'allow *'];
+    await run('ceph-authtool', [
+      '--create-keyring',
+      keyringPath,
+      '--gen-key',
+      '-n',
+      'mon.',
+      '--cap',
+      'mon',
+      'allow *',
+    ]);
+    await run('ceph-authtool', [keyringPath, '--gen-key', '-n', 'client.admin', ...caps]);
+    const { stdout } = await run('ceph-authtool', [keyringPath, '--print-key', '-n', 'client.admin']);
+    const keyring = `[client.admin]\n\tkey = ${stdout.trim()}\n`;
+    const cluster = new CephCluster(folder, address, keyring);
+    try {
+      await cluster.boot(pool);
+    } catch (error) {
+      await cluster.stop();
+      throw error;
+    }
+    return cluster;
+  }
+
+  private async boot(pool: string): Promise<void> {
+    const { folder, monitor } = this;
+    const fsid = randomUUID();
+    const configuration = join(folder, 'ceph.conf');
+    await writeFile(
+      configuration,
+      `[global]
+fsid = ${fsid}
+mon_host = [v2:${monitor}]
+public_network = 127.0.0.0/8
+keyring = ${join(folder, 'keyring')}
+run_dir = ${folder}
+admin_socket = ${folder}/$name.asok
+log_file = ${folder}/$name.log
+pid_file = ${folder}/$name.pid
+crash_dir = ${folder}
+mon_data = ${folder}/mon
+mgr_data = ${folder}/mgr
+osd_data = ${folder}/osd
+osd_objectstore = memstore
+memstore_device_bytes = 2147483648
+osd_crush_chooseleaf_type = 0
+osd_pool_default_size = 1
+osd_pool_default_min_size = 1
+osd_pool_default_pg_autoscale_mode = off
+mon_allow_pool_size_one = true
+mon_warn_on_pool_no_redundancy = false
+mon_data_avail_warn = 1
+mon_data_avail_crit = 0
+mgr_initial_modules =
+paxos_propose_interval = 0.1
+`,
+    );
+    const map = join(folder, 'monmap');
+    await run('monmaptool', ['--create', '--addv', 'a', `[v2:${monitor}]`, '--fsid', fsid, map]);
+    for (const name of ['mon', 'mgr', 'osd']) await mkdir(join(folder, name));
+    const common = ['--conf', configuration, '-i'];
+    await run('ceph-mon', [...common, 'a', '--mkfs', '--monmap', map, '--keyring', join(folder, 'keyring')]);
+    this.daemon('ceph-mon', [...common, 'a']);
+    await waitFor(
+      () =>
+        this.ceph('status').then(
+          () => true,
+          () => undefined,
+        ),
+      { timeout: 30, what: 'the monitor' },
+    );
+    await this.ceph(
+      'auth',
+      'get-or-create',
+      'mgr.a',
+      'mon',
+      'allow profile mgr',
+      'osd',
+      'allow *',
+      '-o',
+      join(folder, 'mgr/keyring'),
+    );
+    this.daemon('ceph-mgr', [...common, 'a', '--keyring', join(folder, 'mgr/keyring')]);
+    const osd = randomUUID();
+    await this.ceph('osd', 'new', osd, '0');
+    await this.ceph(
+      'auth',
+      'get-or-create',
+      'osd.0',
+      'mon',
+      'allow profile osd',
+      'osd',
+      'allow *',
+      '-o',
+      join(folder, 'osd/keyring'),
+    );
+    await run('ceph-osd', [
+      ...common,
+      '0',
+      '--mkfs',
+      '--osd-uuid',
+      osd,
+      '--keyring',
+      join(folder, 'osd/keyring'),
+    ]);
+    this.daemon('ceph-osd', [...common, '0', '--keyring', join(folder, 'osd/keyring')]);
+    await this.ceph('osd', 'pool', 'create', pool, '8');
+    await this.ceph('osd', 'pool', 'application', 'enable', pool, 'rbd');
+    const isClean = async () => /8 active\+clean|9 active\+clean/.test(await this.ceph('pg', 'stat'));
+    await waitFor(isClean, { timeout: 60, every: 200, what: 'a clean pool' });
+  }
+
+  async ceph(...args: readonly string[]): Promise<string> {
+    const access = ['--conf', join(this.folder, 'ceph.conf'), '--connect-timeout', '5'];
+    return (await run('ceph', [...access, ...args], { timeout: 30_000 })).stdout;
+  }
+
+  private daemon(program: string, args: readonly string[]): void {
+    this.daemons.push(spawn(program, ['--foreground', ...args], { stdio: 'ignore' }));
+  }
+
+  /** What a power cut does. */
+  async stop(): Promise<void> {
+    for (const daemon of this.daemons) daemon.kill('SIGKILL');
+    await rm(this.folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * A real S3-compatible service on the loopback interface: SeaweedFS. Where its program is not installed, micromamba brings it; where
+ * that is missing too, tests skip.
+ */
+import { spawn } from 'node:child_process';
+import { access, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { Bucket } from '../../../packages/server/src/storage/datastore/s3/client.ts';
+import { testCacheDir } from '../images/asset-cache.ts';
+import { waitFor } from '../node/wait.ts';
+
+export interface ObjectStore {
+  readonly bucket: Bucket;
+  stop(): Promise<void>;
+}
+
+/** Path of the program; undefined, with the reason on stderr, when there is none. */
+export async function findWeed(): Promise<string | undefined> {
+  const own = join(testCacheDir(), 'seaweedfs/bin/weed');
+  for (const path of [own, '/usr/local/bin/weed', '/usr/bin/weed'])
+    if (
+      await access(path).then(
+        () => true,
+        () => false,
+      )
+    )
+      return path;
+  try {
+    const folder = join(testCacheDir(), 'seaweedfs');
+    await run('micromamba', ['create', '-y', '-p', folder, '-c', 'conda-forge', 'seaweedfs'], {
+      timeout: 300_000,
+    });
+    return own;
+  } catch {
+    process.stderr.write('neither weed (SeaweedFS) nor micromamba is installed: tests of S3 are skipped\n');
+    return undefined;
+  }
+}
+
+/** Free ports; each has a second one, 10000 above, for the service's own calls. */
+async function freePorts(count: number): Promise<number[]> {
+  const servers = await Promise.all(
+    Array.from({ length: count }, async () => {
+      for (;;) {
+        const port = 20_000 + Math.floor(Math.random() * 10_000);
+        const server = createServer();
+        const isFree = await new Promise<boolean>((resolve) => {
+          server.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => resolve(true));
+        });
+        if (isFree) return { port, server };
+      }
+    }),
+  );
+  for (const { server } of servers) await new Promise((resolve) => server.close(resolve));
+  return servers.map(({ port }) => port);
+}
+
+export async function startObjectStore(program: string): Promise<ObjectStore> {
+  const folder = await mkdtemp('/tmp/ryokan-objects-');
+  const [master = 0, volume = 0, filer = 0, port = 0] = await freePorts(4);
+  const login = { accessKey: 'ryokan', secretKey: 'secret/with+signs' };
+  const identity = { name: 'test', credentials: [login], actions: ['Admin', 'Read', 'Write', 'List'] };
+  await writeFile(join(folder, 's3.json'), JSON.stringify({ identities: [identity] }));
+  const own = ['-ip=127.0.0.1', '-ip.bind=127.0.0.1', `-dir=${folder}`, '-volume.max=20'];
+  const ports = [
+    `-master.port=${master}`,
+    `-volume.port=${volume}`,
+    `-filer.port=${filer}`,
+    `-s3.port=${port}`,
+  ];
+  const s3 = ['-filer', '-s3', `-s3.config=${join(folder, 's3.json')}`, '-master.volumeSizeLimitMB=64'];
+  const server = spawn(program, ['server', ...own, ...ports, ...s3], { stdio: 'ignore', cwd: folder });
+  const ended = new Promise((resolve) => server.once('close', resolve));
+  const stop = async () => {
+    server.kill('SIGKILL');
+    await ended;
+    await rm(folder, { recursive: true, force: true });
+  };
+  const bucket = { endpoint: `http://127.0.0.1:${port}`, bucket: 'backups', region: 'us-east-1', ...login };
+  try {
+    const { S3Client } = await import('../../../packages/server/src/storage/datastore/s3/client.ts');
+    // A bucket is made by a PUT of nothing to its name.
+    const make = () =>
+      new S3Client(bucket).put('', Buffer.alloc(0)).then(
+        () => true,
+        () => false,
+      );
+    await waitFor(make, { timeout: 60, what: 'the S3 service' });
+    return { bucket, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}

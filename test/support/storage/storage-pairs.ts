@@ -1,0 +1,116 @@
+/** Disks that go from every storage to every other one by the streams that all share, compared by checksums. */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { mkdir, open, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
+import { createLogger } from '../../../packages/server/src/host/log.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { grantStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
+import type { VolumeFormat } from '../../../packages/server/src/storage/driver.ts';
+import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
+import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import {
+  receiveFormats,
+  receiveVolume,
+  type StreamServices,
+  sendFormats,
+  sendVolume,
+} from '../../../packages/server/src/storage/streams/volume-streams.ts';
+
+const mib = 1024 ** 2;
+const size = 8 * mib;
+const task = { signal: new AbortController().signal, undo: () => {}, progress: () => {} };
+
+/**
+ * `text`: a storage.cfg. `folder`: for all that is needed on the way. `documents`: secrets of the storages. Gives one line for each
+ * pair: `one qcow2 -> two raw (raw+size)`.
+ */
+export async function copyAmongAll(
+  text: string,
+  folder: string,
+  documents: Readonly<Record<string, string>> = {},
+): Promise<string[]> {
+  const paths = {
+    ...{ root: join(folder, 'data'), storage: join(folder, 'data/storage') },
+    ...{ run: join(folder, 'run'), spool: join(folder, 'spool') },
+  };
+  for (const path of [paths.run, paths.spool]) await mkdir(path, { recursive: true });
+  const store = new MemoryStore();
+  const secrets = Object.entries(documents).map(([path, secret]) => ({ path, text: secret }));
+  await store.commit([], [{ path: 'storage.cfg', text }, ...secrets]);
+  const { storages } = parseStorageConfig(text);
+  for (const config of storages) await grantStorageFolders({ store, paths }, config, 'root@pam');
+  const log = createLogger('test', 'silent');
+  const storage = createStorageManager({ store, paths, node: 'test', log });
+  const services: StreamServices = { storage, paths };
+  const done: string[] = [];
+  for (const { storage: source } of storages) {
+    const { capabilities } = await storage.driver(source);
+    const formats = capabilities.imageFormats.filter((format) => format !== 'subvol' && format !== 'vmdk');
+    for (const format of formats) done.push(...(await copiesOf(services, source, format, storages, folder)));
+  }
+  return done;
+}
+
+async function copiesOf(
+  services: StreamServices,
+  source: string,
+  format: VolumeFormat,
+  targets: readonly { readonly storage: string }[],
+  folder: string,
+): Promise<string[]> {
+  const { storage } = services;
+  const volid = await storage.allocate(source, { vmid: 100, format, size });
+  const image = await storage.imageSource(volid);
+  // What was there before may be anything on storages that hand out full volumes.
+  const writes = [
+    'write -q -z 0 8M',
+    'write -q -P 1 0 1M',
+    'write -q -P 2 5000k 100k',
+    'write -q -P 3 8191k 1k',
+  ];
+  const commands = writes.flatMap((write) => ['-c', write]);
+  await run('qemu-io', [...keyObjects(image), '--image-opts', ...commands, imageOptions(image)]);
+  const expected = await checksum(services, volid, folder);
+  const done: string[] = [];
+  for (const stream of await sendFormats(services, await storage.info(volid))) {
+    const path = join(folder, 'stream');
+    const file = await open(path, 'w');
+    await sendVolume(
+      services,
+      { volid, format: stream },
+      async (bytes) => void (await file.write(bytes)),
+      task,
+    );
+    await file.close();
+    for (const { storage: target } of targets) {
+      const { imageFormats } = (await storage.driver(target)).capabilities;
+      const kept = stream === 'zfs' ? format : stream === 'qcow2+size' ? 'qcow2' : undefined;
+      const volume = kept ?? (imageFormats[0] as VolumeFormat);
+      if (!(await receiveFormats(services, target, volume)).includes(stream)) continue;
+      const request = { storage: target, vmid: 200, format: stream, volume } as const;
+      const copy = await receiveVolume(services, request, createReadStream(path), task);
+      const name = `${source} ${format} -> ${target} ${volume} (${stream})`;
+      expect([name, await checksum(services, copy, folder)]).toEqual([name, expected]);
+      await storage.remove(copy);
+      done.push(name);
+    }
+  }
+  await storage.remove(volid);
+  return done;
+}
+
+/** Of the disk as a guest sees it, read by qemu-img. */
+async function checksum({ storage }: StreamServices, volid: string, folder: string): Promise<string> {
+  const raw = join(folder, 'raw');
+  const image = await storage.imageSource(volid);
+  const args = ['convert', '-O', 'raw', ...keyObjects(image), '--image-opts', imageOptions(image), raw];
+  await run('qemu-img', args);
+  const hash = createHash('sha256');
+  for await (const bytes of createReadStream(raw, { end: size - 1 })) hash.update(bytes as Buffer);
+  await rm(raw);
+  return hash.digest('hex');
+}

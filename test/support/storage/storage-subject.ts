@@ -1,0 +1,81 @@
+/** A storage driver as the conformance suite wants it, for every backend whose images QEMU can open. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { open, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ImageFormat } from '../../../packages/api/src/schema/volume-id.ts';
+import { withClusterLock } from '../../../packages/server/src/cluster/cluster-lock.ts';
+import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { DriverHost, StorageDriver } from '../../../packages/server/src/storage/driver.ts';
+import { volumeSizeFor } from '../../../packages/server/src/storage/images/luks.ts';
+import { imageOptions } from '../../../packages/server/src/storage/images/qemu-img.ts';
+import type { ConformanceSubject } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
+import { waitFor } from '../node/wait.ts';
+
+/** `make` gives a driver on the same backend each time, as another process would have it. */
+export function storageSubject(
+  make: () => StorageDriver,
+  cleanup: () => Promise<unknown>,
+): ConformanceSubject {
+  const driver = make();
+  const place = async (name: string) => {
+    await driver.prepare?.(name);
+    const { format } = await driver.info(name);
+    return {
+      // A driver knows no keys: to it an encrypted image is plain bytes.
+      format: (format === 'luks' ? 'raw' : format) as ImageFormat,
+      file: format === 'subvol' ? join(driver.path(name), 'data') : undefined,
+    };
+  };
+  const io = async (name: string, format: ImageFormat, command: string, ...options: string[]) => {
+    const image = imageOptions({ source: driver.blockSource(name), format });
+    return (await run('qemu-io', [...options, '--image-opts', '-c', command, image])).stdout;
+  };
+  return {
+    driver,
+    other: make(),
+    async poke(name, offset, byte) {
+      const { format, file } = await place(name);
+      if (file === undefined) return void (await io(name, format, `write -q -P ${byte} ${offset} 4k`));
+      await writeFile(file, '', { flag: 'a' });
+      const handle = await open(file, 'r+');
+      await handle.write(Buffer.alloc(4096, byte), 0, 4096, offset);
+      await handle.close();
+    },
+    async peek(name, offset) {
+      const { format, file } = await place(name);
+      if (file !== undefined) return (await readFile(file).catch(() => Buffer.alloc(0)))[offset] ?? 0;
+      const text = await io(name, format, `read -v ${offset} 512`, '-r');
+      return Number.parseInt(/^[0-9a-f]+:\s+([0-9a-f]{2})/m.exec(text)?.[1] ?? '', 16);
+    },
+    async growOpen(name, size) {
+      const { format } = await place(name);
+      const { format: own } = await driver.info(name);
+      // Below an encrypted disk stands its header.
+      const bytes = volumeSizeFor(own, size);
+      const image = imageOptions({ source: driver.blockSource(name), format });
+      const qemu = spawn('qemu-io', ['--image-opts', image], { stdio: ['pipe', 'pipe', 'inherit'] });
+      let said = '';
+      qemu.stdout.on('data', (text: Buffer) => {
+        said += text.toString();
+      });
+      await waitFor(() => said.includes('qemu-io>'), { timeout: 60, every: 50, what: 'qemu-io' });
+      await driver.resize(name, size, true);
+      qemu.stdin.end(`truncate ${bytes}\nlength\nquit\n`);
+      await once(qemu, 'close');
+      const mib = /([\d.]+) MiB/.exec(said)?.[1];
+      return Number(mib) * 1024 ** 2 - (bytes - size);
+    },
+    cleanup: async () => void (await cleanup()),
+  };
+}
+
+const locks = new MemoryStore();
+
+/** A node's part for drivers that are tested alone. */
+export const bareHost = (runFolder: string, secrets: Readonly<Record<string, string>> = {}): DriverHost => ({
+  runFolder,
+  exclusive: (name, work) => withClusterLock(locks, name, work, { node: 'test' }),
+  secret: (name) => secrets[name],
+});

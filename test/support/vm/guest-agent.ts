@@ -1,0 +1,70 @@
+/** Speaks to a QEMU guest agent through its host socket, apart from the product's own client. */
+import { once } from 'node:events';
+import { createConnection } from 'node:net';
+import { createInterface } from 'node:readline';
+import { waitFor } from '../node/wait.ts';
+
+/**
+ * One command to the agent: first a `guest-sync` with a number of our own, because the port may still hold what an
+ * earlier client left unread. Gives the command's return value; rejects after `timeout` seconds.
+ */
+export async function guestAgent(
+  path: string,
+  command: string,
+  timeout = 5,
+  args: object = {},
+): Promise<unknown> {
+  const socket = createConnection(path);
+  const lines = createInterface({ input: socket });
+  const limit = setTimeout(
+    () => socket.destroy(new Error(`guest agent: no answer in ${timeout} s`)),
+    timeout * 1000,
+  );
+  try {
+    const closed = once(socket, 'close').then(() => {
+      throw new Error(`guest agent: no answer to ${command}`);
+    });
+    await Promise.race([once(socket, 'connect'), closed]);
+    const id = Date.now();
+    socket.write(`${JSON.stringify({ execute: 'guest-sync', arguments: { id } })}\n`);
+    socket.write(`${JSON.stringify({ execute: command, arguments: args })}\n`);
+    return await Promise.race([answerAfter(lines, id), closed]);
+  } finally {
+    clearTimeout(limit);
+    lines.close();
+    socket.destroy();
+  }
+}
+
+async function answerAfter(lines: AsyncIterable<string>, id: number): Promise<unknown> {
+  let inStep = false;
+  for await (const line of lines) {
+    const reply = JSON.parse(line) as { return?: unknown; error?: { desc: string } };
+    if (reply.return === id) inStep = true;
+    else if (inStep && reply.error) throw new Error(`guest agent: ${reply.error.desc}`);
+    else if (inStep) return reply.return;
+  }
+  throw new Error('guest agent: connection closed');
+}
+
+interface ExecStatus {
+  readonly exited: boolean;
+  readonly exitcode?: number;
+  readonly 'out-data'?: string;
+}
+
+/** What a shell script prints in the guest; rejects with its output when it fails. Seconds. */
+export async function runInGuest(path: string, script: string, timeout: number): Promise<string> {
+  const args = { path: '/bin/bash', arg: ['-c', `exec 2>&1\n${script}`], 'capture-output': true };
+  const { pid } = (await guestAgent(path, 'guest-exec', 30, args)) as { pid: number };
+  const end = await waitFor(
+    async () => {
+      const status = (await guestAgent(path, 'guest-exec-status', 30, { pid })) as ExecStatus;
+      return status.exited ? status : undefined;
+    },
+    { timeout, every: 500, what: `the end of '${script}'` },
+  );
+  const output = Buffer.from(end['out-data'] ?? '', 'base64').toString();
+  if (end.exitcode !== 0) throw new Error(`'${script}' ended with ${end.exitcode}: ${output}`);
+  return output.trim();
+}

@@ -1,0 +1,75 @@
+/** A guest that writes numbered, checksummed records to its disk and reports each one when it is written; see record-guest.s. */
+import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { projectRoot } from '../node/node.ts';
+
+export interface WrittenRecord {
+  readonly number: number;
+  /** Differs from boot to boot. */
+  readonly boot: number;
+}
+
+const sectorSize = 512;
+const magic = 0x43455252;
+
+/** Makes an empty disk image boot into the guest. */
+export async function installRecordGuest(image: string): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-record-'));
+  const [object, code] = [join(folder, 'guest.o'), join(folder, 'guest.bin')];
+  const disk = await open(image, 'r+');
+  try {
+    await run('as', ['--32', '-o', object, join(projectRoot, 'test/support/vm/record-guest.s')]);
+    await run('objcopy', ['-O', 'binary', '-j', '.text', object, code]);
+    const sector = Buffer.alloc(sectorSize);
+    (await readFile(code)).copy(sector);
+    sector.writeUInt16LE(0xaa55, sectorSize - 2);
+    await disk.write(sector, 0, sectorSize, 0);
+  } finally {
+    await disk.close();
+    await rm(folder, { recursive: true });
+  }
+}
+
+/** Value of the option `args` of a VM that reports to the file `path`, which any node appends to. */
+export const reportTo = (path: string): string =>
+  `-chardev file,id=reports,path=${path},append=on -device isa-debugcon,iobase=0xe9,chardev=reports`;
+
+/** What was reported so far, in order. */
+export async function readReports(path: string): Promise<WrittenRecord[]> {
+  const bytes = await readFile(path);
+  return Array.from({ length: Math.floor(bytes.length / 8) }, (_, index) => ({
+    number: bytes.readUInt32LE(index * 8),
+    boot: bytes.readUInt32LE(index * 8 + 4),
+  }));
+}
+
+/**
+ * What is wrong with a run: a reported record that the disk does not have, one that was written twice, or a boot that went on after
+ * the next one had begun.
+ */
+export async function recordFaults(image: string, reports: readonly WrittenRecord[]): Promise<string[]> {
+  const faults: string[] = [];
+  const ended = new Set<number>();
+  let last: WrittenRecord = { number: 0, boot: 0 };
+  const disk = await open(image, 'r');
+  const sector = Buffer.alloc(sectorSize);
+  try {
+    for (const { number, boot } of reports) {
+      if (boot !== last.boot) ended.add(last.boot);
+      if (ended.has(boot))
+        faults.push(`boot ${boot} still writes record ${number} after the next one has begun`);
+      if (number <= last.number)
+        faults.push(`record ${number} was written again after record ${last.number}`);
+      last = { number, boot };
+      await disk.read(sector, 0, sectorSize, number * sectorSize);
+      const found = [0, 4, 8, 12].map((at) => sector.readUInt32LE(at));
+      const sum = (magic + number + boot) >>> 0;
+      if (found.join() !== [magic, number, boot, sum].join()) faults.push(`record ${number} is lost`);
+    }
+  } finally {
+    await disk.close();
+  }
+  return faults;
+}
