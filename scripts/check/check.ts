@@ -11,7 +11,7 @@ import { staleGenerated } from '../generate/generated-files.ts';
 import { strayTerms } from './glossary.ts';
 import { untranslated } from './messages.ts';
 import { missingProgramPackages, readProgramPackages, wrongRecords } from './programs.ts';
-import { checkZones, type DeclaredDependencies } from './zones.ts';
+import { structureProblems } from './structure.ts';
 
 /** A check returns what is wrong, in the words of its tool; undefined when all is well. */
 type Check = () => Promise<string | undefined | NotRun>;
@@ -26,7 +26,7 @@ const checks: Readonly<Record<string, Check>> = {
   'types of the Web UI': async () =>
     existsSync(inProject('packages/web/src')) ? types('packages/web/tsconfig.json', 'types-web') : undefined,
   'lint and format': () => tool('biome', ['check', '--error-on-warnings', '--max-diagnostics=50']),
-  'import zones': importZones,
+  structure: structureProblems,
   messages: untranslated,
   'terms of the glossary': strayTerms,
   'generated files': staleGenerated,
@@ -135,22 +135,4 @@ async function programPackages(): Promise<string | undefined> {
 async function foreignValues(): Promise<string | undefined> {
   const missing = unclassifiedOptions();
   return missing.length > 0 ? missing.join('\n') : undefined;
-}
-
-async function importZones(): Promise<string | undefined> {
-  const files = filesBelow(inProject('packages'), { tests: true })
-    .filter((path) => /\.tsx?$/.test(path) && !path.includes('/node_modules/'))
-    .map((path) => ({ path: relative(projectRoot, path), text: readFileSync(path, 'utf8') }));
-  const violations = checkZones(files, declaredDependencies());
-  if (violations.length === 0) return undefined;
-  return violations.map(({ path, imported, rule }) => `${path}: imports '${imported}': ${rule}`).join('\n');
-}
-
-function declaredDependencies(): DeclaredDependencies {
-  const declared: Record<string, string[]> = {};
-  for (const name of ['api', 'server', 'cli', 'admin', 'web']) {
-    const manifest = JSON.parse(readFileSync(inProject('packages', name, 'package.json'), 'utf8'));
-    declared[`packages/${name}`] = Object.keys(manifest.dependencies ?? {});
-  }
-  return declared;
 }

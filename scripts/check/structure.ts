@@ -1,0 +1,41 @@
+/** The checks of the code's structure: import rules, import cycles and folder sizes. */
+import { readFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
+import { filesBelow } from '../build/build.ts';
+import { findCycles } from './cycles.ts';
+import { maxFilesPerFolder, oversizedFolders } from './folder-size.ts';
+import { checkImports, type DeclaredDependencies } from './import-rules.ts';
+import type { SourceFile } from './imports.ts';
+
+/** Returns one line per problem, or undefined if there is none. */
+export async function structureProblems(): Promise<string | undefined> {
+  const files = sourceFiles();
+  const problems = [
+    ...checkImports(files, declaredDependencies()).map(
+      ({ path, imported, rule }) => `${path}: imports '${imported}': ${rule}`,
+    ),
+    ...findCycles(files).map((cycle) => `import cycle: ${cycle.join(' -> ')}`),
+    ...oversizedFolders(files.map(({ path }) => path)).map(
+      ([folder, count]) =>
+        `${folder} has ${count} source files; split it (the limit is ${maxFilesPerFolder})`,
+    ),
+  ];
+  return problems.length > 0 ? problems.join('\n') : undefined;
+}
+
+function sourceFiles(): SourceFile[] {
+  return ['packages', 'scripts', 'bench']
+    .flatMap((folder) => filesBelow(inProject(folder), { tests: true }))
+    .filter((path) => /\.tsx?$/.test(path) && !path.includes('/node_modules/'))
+    .map((path) => ({ path: relative(projectRoot, path), text: readFileSync(path, 'utf8') }));
+}
+
+function declaredDependencies(): DeclaredDependencies {
+  const declared: Record<string, string[]> = {};
+  for (const name of ['api', 'server', 'admin', 'cli', 'web']) {
+    const manifest = JSON.parse(readFileSync(inProject('packages', name, 'package.json'), 'utf8'));
+    declared[`packages/${name}`] = Object.keys(manifest.dependencies ?? {});
+  }
+  return declared;
+}
