@@ -26,8 +26,12 @@ export async function backup({ note }: BenchContext): Promise<Measured[]> {
     const admin = await node.admin();
     ends = await TaskEnds.open(admin, node.url);
     await admin.run('POST', `${node.path}/qemu`, {
-      ...{ vmid, memory: 256, boot: 'order=virtio0', scsihw: 'virtio-scsi-pci' },
-      ...{ scsi0: 'local:4,format=raw', virtio0: 'local:0.1,format=raw' },
+      vmid,
+      memory: 256,
+      boot: 'order=virtio0',
+      scsihw: 'virtio-scsi-pci',
+      scsi0: 'local:4,format=raw',
+      virtio0: 'local:0.1,format=raw',
     });
     const images = join(node.dataDir, `storage/images/${vmid}`);
     const disk = join(images, `vm-${vmid}-disk-0.raw`);
@@ -87,8 +91,11 @@ async function archives(parts: Parts): Promise<Measured> {
   }
   const speed = pairwise(ours, raw, (a, b) => b / a);
   return {
-    ...{ name: 'full backup to VMA and zstd / the disk through zstd by hand', unit: 'ms' },
-    ...{ ours: spread(ours), raw: spread(raw), comparison: asRatio(speed) },
+    name: 'full backup to VMA and zstd / the disk through zstd by hand',
+    unit: 'ms',
+    ours: spread(ours),
+    raw: spread(raw),
+    comparison: asRatio(speed),
     target: { text: 'at least 0.9 of its speed', met: speed >= 0.9 },
   };
 }
@@ -121,7 +128,10 @@ async function stores(parts: Parts): Promise<Measured[]> {
     const speed = pairwise(full, theirs, (a, b) => b / a);
     const times = name === 'restic' ? 3 : 1;
     return {
-      ...{ name: `full deduplicated backup / ${name}`, unit: 'ms', ours: spread(full), raw: spread(theirs) },
+      name: `full deduplicated backup / ${name}`,
+      unit: 'ms',
+      ours: spread(full),
+      raw: spread(theirs),
       comparison: asRatio(speed),
       target: { text: times === 1 ? 'faster' : `at least ${times} times as fast`, met: speed >= times },
     };
@@ -131,11 +141,15 @@ async function stores(parts: Parts): Promise<Measured[]> {
       ? compared
       : [{ name: 'full deduplicated backup', unit: 'ms', ours: spread(full) }]),
     {
-      ...{ name: 'the next one, after 64 MiB have changed', unit: 'ms', ours: spread(next) },
+      name: 'the next one, after 64 MiB have changed',
+      unit: 'ms',
+      ours: spread(next),
       target: { text: 'at most 1 s', met: spread(next).median <= 1000 },
     },
     {
-      ...{ name: 'memory of the process that backs up', unit: 'MB', ours: single(peak) },
+      name: 'memory of the process that backs up',
+      unit: 'MB',
+      ours: single(peak),
       target: { text: 'under 300 MB', met: peak < 300 },
     },
   ];
@@ -185,8 +199,11 @@ async function restores({ node, ends, disk, folder, note }: Parts): Promise<Meas
   }
   const speed = pairwise(ours, raw, (a, b) => b / a);
   return {
-    ...{ name: 'restore of a deduplicated backup / qemu-img convert', unit: 'ms' },
-    ...{ ours: spread(ours), raw: spread(raw), comparison: asRatio(speed) },
+    name: 'restore of a deduplicated backup / qemu-img convert',
+    unit: 'ms',
+    ours: spread(ours),
+    raw: spread(raw),
+    comparison: asRatio(speed),
     target: { text: 'at least 0.9 of its speed', met: speed >= 0.9 },
   };
 }
@@ -199,7 +216,11 @@ const slowly = 20 * 1024;
 async function latency({ node, admin, folder, note }: Parts): Promise<Measured> {
   note('a slow backup');
   await node.addStorage({
-    ...{ storage: 'slow', type: 'dir', path: join(folder, 'slow'), content: 'backup', deduplicate: 1 },
+    storage: 'slow',
+    type: 'dir',
+    path: join(folder, 'slow'),
+    content: 'backup',
+    deduplicate: 1,
   });
   await qmp(node.guestSocket(vmid, 'qmp'), 'cont');
   const writes = async () => (await statsOf(node))?.stats.wr_operations ?? 0;
@@ -212,8 +233,11 @@ async function latency({ node, admin, folder, note }: Parts): Promise<Measured> 
   await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
   await admin.taskEnd(upid);
   return {
-    ...{ name: 'slowest 1 % of the guest’s writes during a backup at 20 MB/s / without', unit: 'ms' },
-    ...{ ours: single(during), raw: single(alone), comparison: asRatio(during / alone) },
+    name: 'slowest 1 % of the guest’s writes during a backup at 20 MB/s / without',
+    unit: 'ms',
+    ours: single(during),
+    raw: single(alone),
+    comparison: asRatio(during / alone),
     target: { text: 'at most twice as long', met: during <= 2 * alone },
   };
 }

@@ -38,8 +38,13 @@ export async function clone({ note }: BenchContext): Promise<Measured[]> {
     const admin = await node.admin();
     ends = await TaskEnds.open(admin, node.url);
     await admin.run('POST', `${node.path}/qemu`, {
-      ...{ vmid: template, name: 'base', memory: 64, scsihw: 'virtio-scsi-single' },
-      ...{ scsi0: 'local:8,iothread=1', ide2: 'none,media=cdrom', serial0: 'socket' },
+      vmid: template,
+      name: 'base',
+      memory: 64,
+      scsihw: 'virtio-scsi-single',
+      scsi0: 'local:8,iothread=1',
+      ide2: 'none,media=cdrom',
+      serial0: 'socket',
     });
     await admin.run('POST', `${node.path}/qemu/${template}/template`);
     const base = join(node.dataDir, `storage/images/${template}/base-${template}-disk-0.qcow2`);

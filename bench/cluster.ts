@@ -118,17 +118,17 @@ async function changes(session: ApiSession, nodes: readonly ClusterNode[]): Prom
     );
     return [
       {
-        ...{
-          name: 'change of the configuration on 3 nodes',
-          unit: 'ms',
-          ours: spread(ours),
-          raw: spread(raw),
-        },
+        name: 'change of the configuration on 3 nodes',
+        unit: 'ms',
+        ours: spread(ours),
+        raw: spread(raw),
         comparison: asRatio(ratio),
         target: { text: `at most ${wantedChange} times a put into etcd`, met: ratio <= wantedChange },
       },
       {
-        ...{ name: '  from its answer until all nodes show it', unit: 'ms', ours: latest },
+        name: '  from its answer until all nodes show it',
+        unit: 'ms',
+        ours: latest,
         target: { text: `99 of 100 within ${wantedVisible} ms`, met: most <= wantedVisible },
       },
     ];
@@ -150,7 +150,10 @@ async function forwarding(here: ApiSession, there: ApiSession, target: ClusterNo
   }
   const longer = spread(ours).median - spread(raw).median;
   return {
-    ...{ name: 'GET that another node answers', unit: 'ms', ours: spread(ours), raw: spread(raw) },
+    name: 'GET that another node answers',
+    unit: 'ms',
+    ours: spread(ours),
+    raw: spread(raw),
     comparison: asDifference(longer, 'ms'),
     target: { text: `at most ${wantedForwarding} ms longer`, met: longer <= wantedForwarding },
   };
@@ -203,8 +206,11 @@ async function resources(session: ApiSession, node: ClusterNode): Promise<Measur
     }
     const ratio = pairwise(ours, raw, (a, b) => a / b);
     return {
-      ...{ name: `GET /cluster/resources, ${guests} guests: CPU time`, unit: 'ms' },
-      ...{ ours: spread(ours), raw: spread(raw), comparison: asRatio(ratio) },
+      name: `GET /cluster/resources, ${guests} guests: CPU time`,
+      unit: 'ms',
+      ours: spread(ours),
+      raw: spread(raw),
+      comparison: asRatio(ratio),
       target: { text: 'as fast as on a single node', met: ratio * same <= 1 },
     };
   } finally {
@@ -247,12 +253,18 @@ async function singleNode({ note }: BenchContext): Promise<Measured[]> {
     const [now = 0, before = 0] = memory;
     return [
       {
-        ...{ name: 'single node: GET /version: CPU time', unit: 'ms', ours: spread(ours), raw: spread(raw) },
+        name: 'single node: GET /version: CPU time',
+        unit: 'ms',
+        ours: spread(ours),
+        raw: spread(raw),
         comparison: asRatio(ratio),
         target: { text: 'as fast as before there were clusters', met: ratio * same <= 1 },
       },
       {
-        ...{ name: 'single node: memory', unit: 'MB', ours: single(now), raw: single(before) },
+        name: 'single node: memory',
+        unit: 'MB',
+        ours: single(now),
+        raw: single(before),
         comparison: asDifference(now - before, 'MB'),
         target: { text: 'as much as before there were clusters', met: now * same <= before },
       },

@@ -56,7 +56,9 @@ export async function lxc({ note }: BenchContext): Promise<Measured[]> {
     return [
       await starts(bench, 'busybox', 100, { rootfs: 'local:0.1' }),
       await starts(bench, 'Debian systemd', 101, {
-        ...{ ostemplate: 'local:vztmpl/debian.tar.zst', rootfs: 'local:1', features: 'nesting=1' },
+        ostemplate: 'local:vztmpl/debian.tar.zst',
+        rootfs: 'local:1',
+        features: 'nesting=1',
       }),
       await creations(bench),
       ...(await atOnce(bench)),
@@ -80,7 +82,10 @@ const path = ({ node }: Pick<Bench, 'node'>, vmid: number, rest = '') => `${node
 
 function create(bench: Bench, vmid: number, options: Record<string, string>): Promise<number> {
   return bench.ends.run('POST', `${bench.node.path}/lxc`, {
-    ...{ vmid, ostemplate: 'local:vztmpl/busybox.tar.gz', hostname: `bench${vmid}`, ...options },
+    vmid,
+    ostemplate: 'local:vztmpl/busybox.tar.gz',
+    hostname: `bench${vmid}`,
+    ...options,
   });
 }
 

@@ -91,7 +91,11 @@ interface Times {
 function onShared(name: string, { ours, raw }: Times): Measured {
   const onTop = pairwise(ours, raw, (a, b) => a - b);
   return {
-    ...{ name, unit: 'ms', ours: spread(ours), raw: spread(raw), comparison: asDifference(onTop, 'ms') },
+    name,
+    unit: 'ms',
+    ours: spread(ours),
+    raw: spread(raw),
+    comparison: asDifference(onTop, 'ms'),
     target: { text: `at most ${allowance} ms on top`, met: onTop <= allowance },
   };
 }
@@ -111,7 +115,11 @@ function pauseOf({ pauses }: Times): Measured {
 function withDisk(name: string, { ours, raw }: Times): Measured {
   const ratio = pairwise(ours, raw, (a, b) => a / b);
   return {
-    ...{ name, unit: 'ms', ours: spread(ours), raw: spread(raw), comparison: asRatio(ratio) },
+    name,
+    unit: 'ms',
+    ours: spread(ours),
+    raw: spread(raw),
+    comparison: asRatio(ratio),
     target: { text: `at most ×${share}`, met: ratio <= share },
   };
 }
@@ -260,7 +268,11 @@ async function mirrorByHand(
   const disk = { 'node-name': await drive(target), name: 'disk', writable: true };
   await target.execute('block-export-add', { type: 'nbd', id: 'disk', ...disk });
   await source.execute('blockdev-add', {
-    ...{ driver: 'nbd', 'node-name': 'by-hand', export: 'disk', discard: 'unmap', server },
+    driver: 'nbd',
+    'node-name': 'by-hand',
+    export: 'disk',
+    discard: 'unmap',
+    server,
     ...(encrypts ? { 'tls-creds': keyIds.disks } : {}),
   });
   const device = await drive(source);

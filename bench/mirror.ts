@@ -24,7 +24,10 @@ export async function mirror({ note }: BenchContext): Promise<Measured[]> {
     const admin = await node.admin();
     ends = await TaskEnds.open(admin, node.url);
     await admin.run('POST', `${node.path}/qemu`, {
-      ...{ vmid, memory: 64, scsihw: 'virtio-scsi-single', freeze: 1 },
+      vmid,
+      memory: 64,
+      scsihw: 'virtio-scsi-single',
+      freeze: 1,
       scsi0: `local:${gib},iothread=1`,
     });
     await fill(imagePath(node, await diskOf(node, admin)));
@@ -77,7 +80,9 @@ async function timedMove(node: TestNode, admin: ApiSession, ends: TaskEnds): Pro
   await sleep(700);
   const begun = performance.now();
   const end = await ends.run('POST', `${node.path}/qemu/${vmid}/move_disk`, {
-    ...{ disk: 'scsi0', storage: 'local', format: 'raw' },
+    disk: 'scsi0',
+    storage: 'local',
+    format: 'raw',
   });
   return end - begun;
 }
@@ -104,11 +109,17 @@ async function timedByHand(node: TestNode, { uid, gid }: RawGuest): Promise<numb
     await chown(target, uid, gid);
     const file = { driver: 'file', filename: target, aio: 'io_uring', discard: 'unmap' };
     await qmp.execute('blockdev-add', {
-      ...{ 'node-name': 'by-hand', driver: 'raw', file, discard: 'unmap' },
+      'node-name': 'by-hand',
+      driver: 'raw',
+      file,
+      discard: 'unmap',
       cache: { direct: true, 'no-flush': false },
     });
     await qmp.execute('blockdev-mirror', {
-      ...{ 'job-id': 'by-hand', device: await filterOf(qmp), target: 'by-hand', sync: 'full' },
+      'job-id': 'by-hand',
+      device: await filterOf(qmp),
+      target: 'by-hand',
+      sync: 'full',
     });
     const jobs = () => qmp.execute('query-block-jobs') as Promise<{ ready: boolean }[]>;
     const wait = { timeout: 300, every: 5, what: 'the mirror' };

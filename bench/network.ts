@@ -156,12 +156,17 @@ function figures(kind: Kind, [raw = [], few = [], many = []]: readonly (readonly
   return [
     {
       name: `${name} between containers, firewall on / bridge by hand`,
-      ...{ unit, ours: spread(few), raw: spread(raw), comparison: asRatio(ratio) },
+      unit,
+      ours: spread(few),
+      raw: spread(raw),
+      comparison: asRatio(ratio),
       target: { text: `at least ×${least}`, met: ratio >= least },
     },
     {
       name: `${name}: ${fewRules} rules / ${manyRules} rules`,
-      ...{ unit, ours: spread(many), comparison: asRatio(cost) },
+      unit,
+      ours: spread(many),
+      comparison: asRatio(cost),
       target: { text: `at most ×${most}`, met: cost <= most },
     },
   ];
@@ -181,7 +186,11 @@ async function containers(
   for (const vmid of vmids) {
     const net0 = 'name=eth0,bridge=vmbr0,firewall=1';
     await admin.run('POST', `${node.path}/lxc`, {
-      ...{ vmid, ostemplate: 'local:vztmpl/busybox.tar.gz', rootfs: 'local:0.1', net0, hostname: `b${vmid}` },
+      vmid,
+      ostemplate: 'local:vztmpl/busybox.tar.gz',
+      rootfs: 'local:0.1',
+      net0,
+      hostname: `b${vmid}`,
     });
     const firewall = `${node.path}/lxc/${vmid}/firewall`;
     await admin.call('PUT', `${firewall}/options`, { enable: 1 });

@@ -65,15 +65,14 @@ export async function scale({ note }: BenchContext): Promise<Measured[]> {
     const age = spread(ages);
     return [
       {
-        ...{
-          name: `oldest row of /cluster/resources, ${count} nodes, ${guests} guests`,
-          unit: 's',
-          ours: age,
-        },
+        name: `oldest row of /cluster/resources, ${count} nodes, ${guests} guests`,
+        unit: 's',
+        ours: age,
         target: { text: `at most ${wantedAge} s`, met: age.max <= wantedAge },
       },
       {
-        ...{ name: '  memory of a node with etcd', unit: 'MB' },
+        name: '  memory of a node with etcd',
+        unit: 'MB',
         ours: spread(processes.map((pids) => memoryOf(pids).proportional / 1e6)),
       },
       { name: '  sent by a node to the others', unit: 'kB/s', ours: spread(traffic) },

@@ -26,7 +26,11 @@ export async function snapshot({ note }: BenchContext): Promise<Measured[]> {
     ends = await TaskEnds.open(admin, node.url);
     const disk = 'local:8,iothread=1';
     await admin.run('POST', `${node.path}/qemu`, {
-      ...{ vmid, memory: 512, scsihw: 'virtio-scsi-single', scsi0: disk, ide2: 'none,media=cdrom' },
+      vmid,
+      memory: 512,
+      scsihw: 'virtio-scsi-single',
+      scsi0: disk,
+      ide2: 'none,media=cdrom',
     });
     await fill(join(node.dataDir, `storage/images/${vmid}/vm-${vmid}-disk-0.qcow2`));
     await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);

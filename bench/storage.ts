@@ -48,7 +48,9 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
 async function copied(node: TestNode, admin: ApiSession, ends: TaskEnds, second: string): Promise<Measured> {
   const content = `${node.path}/storage/local/content`;
   const volid = await admin.call<string>('POST', content, {
-    ...{ vmid: 100, format: 'qcow2', size: `${diskMiB}M` },
+    vmid: 100,
+    format: 'qcow2',
+    size: `${diskMiB}M`,
     filename: 'vm-100-disk-0.qcow2',
   });
   const source = join(node.dataDir, 'storage/images/100/vm-100-disk-0.qcow2');

@@ -25,7 +25,8 @@ export class Helper {
   constructor(role: string, prefix: readonly string[] = []) {
     const [execPath = '', ...execArgv] = [...prefix, process.execPath];
     this.#child = fork(process.argv[1] ?? '', [childFlag, role], {
-      ...{ execPath, execArgv },
+      execPath,
+      execArgv,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       // Lists of thousands of latencies.
       serialization: 'advanced',

@@ -66,7 +66,9 @@ it.each(commands)('%s', async (command) => {
   };
   const typed = words(command.replace(/^sudo \.\/ryokan /, '').replaceAll(/\bNODE\b/g, 'pve1'));
   const { code, err } = await runTest(typed, {
-    ...{ socket: daemon.socket, manifest: () => built.manifest, help: () => built.help },
+    socket: daemon.socket,
+    manifest: () => built.manifest,
+    help: () => built.help,
     askSecret: async () => 'A-long-Password-1',
     readText: (path) => (path.endsWith('.pub') ? 'ssh-ed25519 AAAA ann' : '{"node":"pve1"}'),
   });

@@ -160,7 +160,9 @@ function integrationPackages(): string[] {
 
 function skippedSuite(suite: Suite, reason: string): SuiteResult {
   return {
-    ...{ passed: 0, failed: [], unsteady: [] },
+    passed: 0,
+    failed: [],
+    unsteady: [],
     skipped: [{ name: `all ${suite.name} tests`, reason }],
   };
 }

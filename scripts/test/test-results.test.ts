@@ -2,13 +2,17 @@ import { expect, test } from 'vitest';
 import { secondTry } from './test-results.ts';
 
 const file = (name: string, passed: number, failed: string[] = []) => ({
-  ...{ file: name, passed, failed },
+  file: name,
+  passed,
+  failed,
   skipped: [{ name: `${name} > away`, reason: 'no such hardware' }],
 });
 
 test('files are added up', () => {
   expect(secondTry([file('a', 3), file('b', 1, ['b > x'])], [])).toMatchObject({
-    ...{ passed: 4, failed: ['b > x'], unsteady: [] },
+    passed: 4,
+    failed: ['b > x'],
+    unsteady: [],
     skipped: [{ name: 'a > away' }, { name: 'b > away' }],
   });
 });
@@ -16,7 +20,9 @@ test('files are added up', () => {
 test('a file that ran again counts once, and what failed at first stays named', () => {
   const first = [file('a', 3), file('b', 1, ['b > x', 'b > y'])];
   expect(secondTry(first, [file('b', 2, ['b > y'])])).toMatchObject({
-    ...{ passed: 5, failed: ['b > y'], unsteady: ['b > x'] },
+    passed: 5,
+    failed: ['b > y'],
+    unsteady: ['b > x'],
     skipped: [{ name: 'a > away' }, { name: 'b > away' }],
   });
 });

@@ -31,7 +31,10 @@ beforeAll(async () => {
     what: 'the uploaded image',
   });
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, memory: 512, ide2: 'local:iso/debian-installer.iso,media=cdrom', boot: 'order=ide2' },
+    vmid,
+    memory: 512,
+    ide2: 'local:iso/debian-installer.iso,media=cdrom',
+    boot: 'order=ide2',
   });
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
   ({ page } = await openPage(browser));

@@ -161,8 +161,12 @@ test('the keyboard is enough from there to a running container', async () => {
   await page.waitForURL('**/lxc/200/console', { timeout: 60_000 });
   expect((await lab.status(200)).status).toBe('running');
   expect(await lab.config(200)).toMatchObject({
-    ...{ hostname: 'web-1', unprivileged: 1, features: 'nesting=1', memory: 64 },
-    ...{ net0: expect.stringContaining('ip=10.10.10.20/24'), mp0: expect.stringContaining('mp=/srv') },
+    hostname: 'web-1',
+    unprivileged: 1,
+    features: 'nesting=1',
+    memory: 64,
+    net0: expect.stringContaining('ip=10.10.10.20/24'),
+    mp0: expect.stringContaining('mp=/srv'),
   });
   expect(await lab.inside(200, 'df /srv | tail -1')).toMatch(/ \/srv$/);
   // Busybox alone is no distribution that would be set up inside, so the login is seen as it was asked for.

@@ -28,8 +28,13 @@ beforeAll(async () => {
   await lab.node.addStorage({ storage: 'pool', type: 'btrfs', path, content: 'rootdir' });
   await lab.create(copied, { rootfs: 'pool:0.1', start: 1 });
   await lab.create(vmid, {
-    ...{ hostname: 'box', cmode: 'shell', memory: 64, swap: 0, features: 'nesting=1' },
-    ...{ net0: 'name=eth0,bridge=vmbr0,ip=192.0.2.10/24,host-managed=1', start: 1 },
+    hostname: 'box',
+    cmode: 'shell',
+    memory: 64,
+    swap: 0,
+    features: 'nesting=1',
+    net0: 'name=eth0,bridge=vmbr0,ip=192.0.2.10/24,host-managed=1',
+    start: 1,
   });
   ({ page, problems } = await openPage(browser));
   page.setDefaultTimeout(30_000);

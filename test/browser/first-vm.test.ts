@@ -74,11 +74,11 @@ describe('a stranger', () => {
     const vmid = Number(/\/qemu\/(\d+)\//.exec(page.url())?.[1]);
     const admin = await node.admin();
     expect(await admin.get(`${node.path}/qemu/${vmid}/config`)).toMatchObject({
-      ...{ name: 'installer', memory: '512', net0: expect.stringContaining('bridge=vmbr0') },
-      ...{
-        scsi0: expect.stringContaining('size=8G'),
-        ide2: expect.stringContaining('iso/debian-installer.iso'),
-      },
+      name: 'installer',
+      memory: '512',
+      net0: expect.stringContaining('bridge=vmbr0'),
+      scsi0: expect.stringContaining('size=8G'),
+      ide2: expect.stringContaining('iso/debian-installer.iso'),
     });
     const canvas = await connectedScreen(page);
     await installerMenu(node, vmid, 'e2e/4-qemu-screendump');

@@ -25,8 +25,14 @@ beforeAll(async () => {
   const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, tiny.iso, { content: 'iso' });
   await admin.taskEnd(jsonOf<string>(answer).data);
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, name: 'tiny', memory: 256, agent: '1', ide2: 'local:iso/tiny-guest.iso,media=cdrom' },
-    ...{ scsihw: 'virtio-scsi-single', scsi0: 'local:1', boot: 'order=ide2' },
+    vmid,
+    name: 'tiny',
+    memory: 256,
+    agent: '1',
+    ide2: 'local:iso/tiny-guest.iso,media=cdrom',
+    scsihw: 'virtio-scsi-single',
+    scsi0: 'local:1',
+    boot: 'order=ide2',
   });
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
   await admin.run('POST', `${node.path}/qemu`, { vmid: 200, name: 'other' });

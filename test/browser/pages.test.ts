@@ -50,15 +50,29 @@ async function fill(): Promise<void> {
   await mkdir(templates, { recursive: true });
   await writeBusyboxTemplate(join(templates, 'busybox.tar.gz'));
   await admin.call('POST', '/cluster/mapping/dir', {
-    ...{ id: 'docs', description: 'Documents', map: ['node=pve1,path=/srv'] },
+    id: 'docs',
+    description: 'Documents',
+    map: ['node=pve1,path=/srv'],
   });
   await admin.call('PUT', `${node.path}/storage/local/snippets/web.yaml`, { content: '#cloud-config\n' });
   const qemu = `${node.path}/qemu`;
   await admin.run('POST', qemu, {
-    ...{ vmid: 100, name: 'web-server', memory: 256, cores: 2, tags: 'prod;web', agent: '1', bios: 'ovmf' },
-    ...{ ide2: 'local:iso/tiny-guest.iso,media=cdrom', scsi0: 'local:8', net0: 'virtio,bridge=vmbr0' },
-    ...{ serial0: 'socket', ide0: 'local:cloudinit', ciuser: 'hanako', ipconfig0: 'ip=dhcp' },
-    ...{ description: 'Shop front.\n\n社内向けの説明: 夜間に再起動します。', boot: 'order=scsi0;ide2;net0' },
+    vmid: 100,
+    name: 'web-server',
+    memory: 256,
+    cores: 2,
+    tags: 'prod;web',
+    agent: '1',
+    bios: 'ovmf',
+    ide2: 'local:iso/tiny-guest.iso,media=cdrom',
+    scsi0: 'local:8',
+    net0: 'virtio,bridge=vmbr0',
+    serial0: 'socket',
+    ide0: 'local:cloudinit',
+    ciuser: 'hanako',
+    ipconfig0: 'ip=dhcp',
+    description: 'Shop front.\n\n社内向けの説明: 夜間に再起動します。',
+    boot: 'order=scsi0;ide2;net0',
   });
   await admin.run('POST', `${qemu}/100/snapshot`, {
     snapname: 'fresh',
@@ -89,17 +103,26 @@ async function fill(): Promise<void> {
     await admin.call('PUT', '/access/acl', { path, roles, groups: 'operators' });
   }
   await admin.call('POST', '/access/domains', {
-    ...{ realm: 'corp', type: 'ldap', server1: 'ldap.example', base_dn: 'dc=corp', user_attr: 'uid' },
+    realm: 'corp',
+    type: 'ldap',
+    server1: 'ldap.example',
+    base_dn: 'dc=corp',
+    user_attr: 'uid',
   });
   await admin.call('POST', '/cluster/jobs/realm-sync/sync-corp', {
-    ...{ realm: 'corp', schedule: 'mon..fri 22:00', comment: 'Staff', scope: 'both' },
+    realm: 'corp',
+    schedule: 'mon..fri 22:00',
+    comment: 'Staff',
+    scope: 'both',
   });
   await admin.call('POST', '/access/users', { userid: 'ann@pve', password: secondStepPassword });
   const ann = await logIn(node.url, 'ann@pve', secondStepPassword);
   await ann.call('POST', '/access/tfa/ann@pve', { type: 'recovery', password: secondStepPassword });
   ann.close();
   const failing = await admin.call<string>('POST', `${node.path}/storage/local/download-url`, {
-    ...{ content: 'iso', filename: 'gone.iso', url: 'http://127.0.0.1:9/gone.iso' },
+    content: 'iso',
+    filename: 'gone.iso',
+    url: 'http://127.0.0.1:9/gone.iso',
   });
   await admin.taskEnd(failing);
 }
@@ -109,10 +132,19 @@ async function addContainers(admin: ApiSession): Promise<void> {
   const lxc = `${node.path}/lxc`;
   const busybox = { ostemplate: 'local:vztmpl/busybox.tar.gz', rootfs: 'local:0.1' };
   await admin.run('POST', lxc, {
-    ...{ ...busybox, vmid: 200, hostname: 'proxy', cmode: 'shell', memory: 64, swap: 32, cores: 1 },
-    ...{ net0: 'name=eth0,bridge=vmbr0,ip=192.0.2.10/24,gw=192.0.2.1,firewall=1,host-managed=1' },
-    ...{ net1: 'name=lan,bridge=vmbr0,ip6=auto,rate=5,link_down=1', features: 'nesting=1' },
-    ...{ mp0: 'local:0.05,mp=/srv/data,backup=1', tags: 'prod', start: 1 },
+    ...busybox,
+    vmid: 200,
+    hostname: 'proxy',
+    cmode: 'shell',
+    memory: 64,
+    swap: 32,
+    cores: 1,
+    net0: 'name=eth0,bridge=vmbr0,ip=192.0.2.10/24,gw=192.0.2.1,firewall=1,host-managed=1',
+    net1: 'name=lan,bridge=vmbr0,ip6=auto,rate=5,link_down=1',
+    features: 'nesting=1',
+    mp0: 'local:0.05,mp=/srv/data,backup=1',
+    tags: 'prod',
+    start: 1,
     env: 'TZ=Asia/Tokyo\0GREETING=good day',
   });
   await admin.call('PUT', `${lxc}/200/config`, { hostname: 'proxy-2', nameserver: '192.0.2.53' });

@@ -36,7 +36,9 @@ interface Shown {
 
 export class Clients {
   readonly history: { changes: Change[]; reads: Read[]; creations: Creation[] } & History = {
-    ...{ changes: [], reads: [], creations: [] },
+    changes: [],
+    reads: [],
+    creations: [],
   };
   private readonly sessions = new Map<string, ApiSession>();
   private count = 0;
@@ -134,7 +136,11 @@ export class Clients {
     const begin = now();
     const { path } = registers[register];
     const change: Change = {
-      ...{ register, node, from: shown.description ?? '', to, begin },
+      register,
+      node,
+      from: shown.description ?? '',
+      to,
+      begin,
       ...(await this.outcome(node, 'PUT', path, { description: to, digest: shown.digest }, time)),
       end: now(),
     };

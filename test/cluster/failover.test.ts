@@ -73,7 +73,8 @@ async function untilProtected(node: LabNode): Promise<void> {
   const phase = async () =>
     JSON.parse((await askGuard(dataPaths(node.data), 'status')) ?? '{}').phase as string | undefined;
   await waitFor(async () => (await phase()) === 'alive', {
-    ...{ timeout: 60, every: 250 },
+    timeout: 60,
+    every: 250,
     what: `${node.name} under its guard`,
   });
 }

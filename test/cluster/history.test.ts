@@ -2,14 +2,28 @@ import { expect, test } from 'vitest';
 import { type Change, type Creation, describe, type History, type Read, violations } from './history.ts';
 
 const change = (at: number, from: string, to: string, more: Partial<Change> = {}): Change => ({
-  ...{ register: 'r', node: 'pve1', begin: at, end: at + 1, from, to, outcome: 'done' },
+  register: 'r',
+  node: 'pve1',
+  begin: at,
+  end: at + 1,
+  from,
+  to,
+  outcome: 'done',
   ...more,
 });
 const read = (at: number, value: string, node = 'pve1'): Read => ({
-  ...{ register: 'r', node, begin: at, end: at + 1, value },
+  register: 'r',
+  node,
+  begin: at,
+  end: at + 1,
+  value,
 });
 const creation = (at: number, name: string, outcome: Creation['outcome']): Creation => ({
-  ...{ node: 'pve1', begin: at, end: at + 1, name, outcome },
+  node: 'pve1',
+  begin: at,
+  end: at + 1,
+  name,
+  outcome,
 });
 const check = (history: Partial<History>, last: string, names: string[] = []) =>
   violations(

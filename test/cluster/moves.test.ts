@@ -111,7 +111,8 @@ test('HA moves its guests on request and away from maintenance, and brings them 
   await waitFor(
     async () => /vm:1401 \(pve1, started\)/.test(await node('pve1').cli(['ha-manager', 'status'])),
     {
-      ...{ timeout: 60, every: 500 },
+      timeout: 60,
+      every: 500,
       what: 'HA looks after both guests',
     },
   );

@@ -42,11 +42,18 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
   });
 
   const settings = () => ({
-    ...{ type: 'ad', domain, server1: '127.0.0.1', mode: 'ldaps', verify: true, capath: directory.ca },
-    ...{ bind_dn: `CN=reader,CN=Users,${base}`, password: passwordOf('reader') },
+    type: 'ad',
+    domain,
+    server1: '127.0.0.1',
+    mode: 'ldaps',
+    verify: true,
+    capath: directory.ca,
+    bind_dn: `CN=reader,CN=Users,${base}`,
+    password: passwordOf('reader'),
     sync_attributes: 'email=mail,firstname=givenName,lastname=sn',
     // Without the groups that come with every domain, whose names have blanks: each would be a warning.
-    ...{ filter: '(!(isCriticalSystemObject=TRUE))', group_filter: '(cn=staff)' },
+    filter: '(!(isCriticalSystemObject=TRUE))',
+    group_filter: '(cn=staff)',
   });
   const logInAs = async (user: string, password: string) => {
     const session = await logIn(node.url, user, password);
@@ -58,7 +65,8 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
     const tried = (values: object) =>
       admin.answer('POST', '/access/domains', {
         ...settings(),
-        ...{ realm: 'corp', 'check-connection': true },
+        realm: 'corp',
+        'check-connection': true,
         ...values,
       });
     expect((await tried({ mode: 'ldap' })).reason).toContain('set mode to ldaps or ldap+starttls');
@@ -78,7 +86,10 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
     const users = await admin.get<{ userid: string }[]>('/access/users', { full: true });
     expect(users).toContainEqual(
       expect.objectContaining({
-        ...{ userid: 'ann@corp', email: 'ann@example.com', firstname: 'Åsa', lastname: 'ann' },
+        userid: 'ann@corp',
+        email: 'ann@example.com',
+        firstname: 'Åsa',
+        lastname: 'ann',
         groups: 'staff-corp',
       }),
     );
@@ -100,7 +111,9 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
 
   it('lets in by userPrincipalName where the realm names users so', async () => {
     await admin.call('POST', '/access/domains', {
-      ...{ ...settings(), realm: 'upn', user_attr: 'userPrincipalName' },
+      ...settings(),
+      realm: 'upn',
+      user_attr: 'userPrincipalName',
       'check-connection': true,
     });
     await sync('upn');

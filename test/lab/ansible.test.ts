@@ -156,9 +156,15 @@ test('the inventory has the guests as hosts, in groups, with their settings as f
   for (const group of ['proxmox_all_running', 'proxmox_pool_shop', 'tag_blue'])
     expect(seen.groups[group]?.hosts, group).toEqual(['web']);
   expect(seen.hosts.web).toMatchObject({
-    ...{ proxmox_vmid: 200, proxmox_node: node.name, proxmox_vmtype: 'qemu', proxmox_status: 'running' },
-    ...{ proxmox_qmpstatus: 'running', proxmox_snapshots: ['before'], cores_of_guest: '2' },
-    ...{ proxmox_tags_parsed: ['blue', 'green'], proxmox_net0: { bridge: 'vmbr0' } },
+    proxmox_vmid: 200,
+    proxmox_node: node.name,
+    proxmox_vmtype: 'qemu',
+    proxmox_status: 'running',
+    proxmox_qmpstatus: 'running',
+    proxmox_snapshots: ['before'],
+    cores_of_guest: '2',
+    proxmox_tags_parsed: ['blue', 'green'],
+    proxmox_net0: { bridge: 'vmbr0' },
   });
   expect(await inventory()).toEqual(seen);
 });
@@ -190,18 +196,25 @@ test('containers too: created, started, restarted, stopped, removed; what is so 
   const first = await play('containers-present');
   expect(changed(first)).toEqual([...first.keys()]);
   expect(await admin.get(`${node.path}/lxc/300/config`)).toMatchObject({
-    ...{ hostname: 'box', memory: 64, swap: 0, unprivileged: 1, features: 'nesting=1', tags: 'blue;green' },
-    ...{
-      onboot: 1,
-      net0: expect.stringContaining('bridge=vmbr0'),
-      rootfs: expect.stringContaining('local:'),
-    },
+    hostname: 'box',
+    memory: 64,
+    swap: 0,
+    unprivileged: 1,
+    features: 'nesting=1',
+    tags: 'blue;green',
+    onboot: 1,
+    net0: expect.stringContaining('bridge=vmbr0'),
+    rootfs: expect.stringContaining('local:'),
   });
   expect(await admin.get(`${node.path}/lxc/300/status/current`)).toMatchObject({ status: 'running' });
   expect(changed(await play('containers-present'))).toEqual([]);
   expect((await inventory()).hosts.box).toMatchObject({
-    ...{ proxmox_vmid: 300, proxmox_vmtype: 'lxc', proxmox_status: 'running', proxmox_hostname: 'box' },
-    ...{ proxmox_features: { nesting: '1' }, proxmox_tags_parsed: ['blue', 'green'] },
+    proxmox_vmid: 300,
+    proxmox_vmtype: 'lxc',
+    proxmox_status: 'running',
+    proxmox_hostname: 'box',
+    proxmox_features: { nesting: '1' },
+    proxmox_tags_parsed: ['blue', 'green'],
   });
   const last = await play('containers-absent', { gone: false });
   expect(changed(last)).toEqual([...last.keys()]);

@@ -30,8 +30,14 @@ beforeAll(async () => {
   await mkdir(discs, { recursive: true });
   await copyFile(tiny.iso, join(discs, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, name: 'web', memory: 128, serial0: 'socket', scsihw: 'virtio-scsi-pci' },
-    ...{ boot: 'order=ide2', ide2: 'local:iso/tiny.iso,media=cdrom', scsi0: 'local:0.03125,format=raw' },
+    vmid,
+    name: 'web',
+    memory: 128,
+    serial0: 'socket',
+    scsihw: 'virtio-scsi-pci',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    scsi0: 'local:0.03125,format=raw',
   });
   const tree = join(folder, 'tree');
   await mkdir(join(tree, 'etc'), { recursive: true });

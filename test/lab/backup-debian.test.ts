@@ -39,15 +39,23 @@ beforeAll(async () => {
   });
   expect((await admin.taskEnd(jsonOf<string>(answer).data, 300)).exitstatus).toBe('OK');
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, name: 'records', memory: 512, cores: 2, agent: 1, boot: 'order=scsi0' },
-    ...{ scsihw: 'virtio-scsi-pci', scsi0: 'local:0,import-from=local:import/debian.qcow2' },
+    vmid,
+    name: 'records',
+    memory: 512,
+    cores: 2,
+    agent: 1,
+    boot: 'order=scsi0',
+    scsihw: 'virtio-scsi-pci',
+    scsi0: 'local:0,import-from=local:import/debian.qcow2',
   });
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
   await untilAgentAnswers({ session: admin, path: `${node.path}/qemu/${vmid}` }, 900);
   // In a file: systemd would replace the variables of a command.
   await inGuest(`cat >/run/writer <<'END'\n${writer}\nEND\nsystemd-run --unit=records bash /run/writer`);
   await waitFor(async () => (await written().catch(() => 0)) > 5, {
-    ...{ timeout: 120, every: 1000, what: 'the first records' },
+    timeout: 120,
+    every: 1000,
+    what: 'the first records',
   });
 }, 1_800_000);
 afterAll(async () => {

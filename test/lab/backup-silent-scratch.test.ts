@@ -38,8 +38,13 @@ beforeAll(async () => {
   await mkdir(discs, { recursive: true });
   await copyFile(tiny.iso, join(discs, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, memory: 128, serial0: 'socket', scsihw: 'virtio-scsi-pci', boot: 'order=ide2' },
-    ...{ ide2: 'local:iso/tiny.iso,media=cdrom', scsi0: 'local:0.0625,format=raw' },
+    vmid,
+    memory: 128,
+    serial0: 'socket',
+    scsihw: 'virtio-scsi-pci',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    scsi0: 'local:0.0625,format=raw',
   });
   const disk = join(node.dataDir, `storage/images/${vmid}/vm-${vmid}-disk-0.raw`);
   await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=24']);

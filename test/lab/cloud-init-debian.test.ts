@@ -41,22 +41,28 @@ beforeAll(async () => {
   });
   expect((await admin.taskEnd(jsonOf<string>(answer).data, 300)).exitstatus).toBe('OK');
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{
-      vmid: 500,
-      name: 'web',
-      memory: 512,
-      cores,
-      agent: 1,
-      serial0: 'socket',
-      ostype: 'l26',
-      machine: 'pc,enable-s3=1',
-    },
-    ...{ scsihw: 'virtio-scsi-pci', scsi0: 'local:0,import-from=local:import/debian.qcow2,discard=on' },
-    ...{ net0: 'virtio,bridge=vmbr0', net1: 'virtio,bridge=vmbr0', ide2: 'local:cloudinit' },
-    ...{ ciuser: 'gast', cipassword: 'Geheimnis: #1', sshkeys: encodeURIComponent(keys.join('\n')) },
+    vmid: 500,
+    name: 'web',
+    memory: 512,
+    cores,
+    agent: 1,
+    serial0: 'socket',
+    ostype: 'l26',
+    machine: 'pc,enable-s3=1',
+    scsihw: 'virtio-scsi-pci',
+    scsi0: 'local:0,import-from=local:import/debian.qcow2,discard=on',
+    net0: 'virtio,bridge=vmbr0',
+    net1: 'virtio,bridge=vmbr0',
+    ide2: 'local:cloudinit',
+    ciuser: 'gast',
+    cipassword: 'Geheimnis: #1',
+    sshkeys: encodeURIComponent(keys.join('\n')),
     ipconfig0: `ip=${network}.9/24,gw=${network}.1,ip6=fd00:77::9/64,gw6=fd00:77::1`,
-    ...{ ipconfig1: 'ip=dhcp', nameserver: '192.0.2.53 2001:db8::53', searchdomain: 'lab.example' },
-    ...{ ciupgrade: 0, boot: 'order=scsi0' },
+    ipconfig1: 'ip=dhcp',
+    nameserver: '192.0.2.53 2001:db8::53',
+    searchdomain: 'lab.example',
+    ciupgrade: 0,
+    boot: 'order=scsi0',
   });
 }, 1_200_000);
 afterAll(() => node?.stop());
@@ -133,7 +139,9 @@ describe('a clone', () => {
   beforeAll(async () => {
     await admin.run('POST', qemu(500, '/clone'), { newid: 501, name: 'copy', full: 1 }, 300);
     await admin.call('PUT', qemu(501, '/config'), {
-      ...{ citype: 'configdrive2', ipconfig0: `ip=${network}.10/24,gw=${network}.1`, ipconfig1: 'ip=dhcp' },
+      citype: 'configdrive2',
+      ipconfig0: `ip=${network}.10/24,gw=${network}.1`,
+      ipconfig1: 'ip=dhcp',
     });
     await boot(501);
   }, 1_600_000);
@@ -159,7 +167,9 @@ describe('values that change', () => {
         '#cloud-config\nhostname: eigen\nfqdn: eigen.lab.example\nwrite_files:\n  - path: /etc/gruss\n    content: 旅館\n',
     });
     await admin.call('PUT', qemu(500, '/config'), {
-      ...{ cicustom: 'user=local:snippets/user.yaml', ipconfig0: `ip=${network}.11/24`, delete: 'ipconfig1' },
+      cicustom: 'user=local:snippets/user.yaml',
+      ipconfig0: `ip=${network}.11/24`,
+      delete: 'ipconfig1',
     });
     await boot(500);
   }, 1_600_000);

@@ -17,7 +17,8 @@ const inside = (command: string) => lab.inside(100, command);
 
 beforeAll(async () => {
   lab = await openContainerLab('deb1', {
-    ...{ natBridge: true, controlGroups: true },
+    natBridge: true,
+    controlGroups: true,
     env: { http_proxy: `http://127.0.0.1:${proxyPort}` },
   });
   proxy = await openWebProxy(lab.node.namespace, proxyPort);
@@ -39,9 +40,16 @@ test('a template is built of the packages of a mirror', async () => {
 
 test('a container of it boots to the end', async () => {
   await lab.create(100, {
-    ...{ ostemplate: 'local:vztmpl/debian.tar.zst', rootfs: 'local:2', hostname: 'web', memory: 512 },
-    ...{ net0: 'name=eth0,bridge=vmbr0,ip=dhcp,ip6=auto', searchdomain: 'lab.example' },
-    ...{ nameserver: '192.0.2.53', timezone: 'Asia/Tokyo', password, features: 'nesting=1' },
+    ostemplate: 'local:vztmpl/debian.tar.zst',
+    rootfs: 'local:2',
+    hostname: 'web',
+    memory: 512,
+    net0: 'name=eth0,bridge=vmbr0,ip=dhcp,ip6=auto',
+    searchdomain: 'lab.example',
+    nameserver: '192.0.2.53',
+    timezone: 'Asia/Tokyo',
+    password,
+    features: 'nesting=1',
     'ssh-public-keys': 'ssh-ed25519 AAAA me',
   });
   expect(await lab.config(100)).toMatchObject({ ostype: 'debian', arch: 'amd64', unprivileged: 1 });

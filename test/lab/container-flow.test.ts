@@ -31,7 +31,8 @@ const proxyPort = 3142;
 beforeAll(async () => {
   pool = await mountBtrfs('12G');
   lab = await openContainerLab('flow1', {
-    ...{ natBridge: true, controlGroups: true },
+    natBridge: true,
+    controlGroups: true,
     env: { http_proxy: `http://127.0.0.1:${proxyPort}` },
   });
   proxy = await openWebProxy(lab.node.namespace, proxyPort);
@@ -50,7 +51,9 @@ afterAll(async () => {
 });
 
 const wish = (storage: string, name: string): Wish => ({
-  ...{ storage, size: 1, hostname: `from-${name}` },
+  storage,
+  size: 1,
+  hostname: `from-${name}`,
   password: `for ${name}: p'w $(x) "z"`,
 });
 
@@ -96,7 +99,9 @@ async function expectRoom(vmid: number, storage: string, gigabytes: number): Pro
 async function makeWithSnapshot(hand: ContainerHand, vmid: number, made: Wish): Promise<void> {
   await hand.create(vmid, made);
   expect(await lab.config(vmid)).toMatchObject({
-    ...{ ostype: 'debian', hostname: made.hostname, unprivileged: 1 },
+    ostype: 'debian',
+    hostname: made.hostname,
+    unprivileged: 1,
     rootfs: expect.stringMatching(new RegExp(`^${made.storage}:${vmid}/`)),
   });
   await hand.start(vmid);

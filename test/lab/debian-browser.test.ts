@@ -35,9 +35,16 @@ test('a Debian disk started in the Web UI shows its login on the serial console 
   const upid = (JSON.parse(answer.body.toString()) as { data: string }).data;
   expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid: 310, name: 'debian', memory: 512, cores: 2, agent: '1', scsihw: 'virtio-scsi-pci' },
-    ...{ scsi0: 'local:0,import-from=local:import/debian.qcow2', boot: 'order=scsi0' },
-    ...{ net0: 'virtio,bridge=vmbr0', serial0: 'socket' },
+    vmid: 310,
+    name: 'debian',
+    memory: 512,
+    cores: 2,
+    agent: '1',
+    scsihw: 'virtio-scsi-pci',
+    scsi0: 'local:0,import-from=local:import/debian.qcow2',
+    boot: 'order=scsi0',
+    net0: 'virtio,bridge=vmbr0',
+    serial0: 'socket',
   });
 
   const { page, problems } = await openPage(browser, { colorScheme: 'dark' });

@@ -103,7 +103,10 @@ test('a virtual machine starts, with its limits', async () => {
     'POST',
     `${path}/qemu`,
     {
-      ...{ vmid: 100, memory: 64, cpulimit: 0.5, net0: 'virtio' },
+      vmid: 100,
+      memory: 64,
+      cpulimit: 0.5,
+      net0: 'virtio',
       // Nothing in it hears of a shutdown.
       startup: 'down=5',
     },

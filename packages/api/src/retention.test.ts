@@ -85,7 +85,9 @@ it('keeps its promises whatever the backups and rules are', () => {
     const random = randomly(seed);
     const span = 86_400 * 10 ** (random() * 3);
     const backups = Array.from({ length: Math.ceil(random() * 40) }, (_, index) => ({
-      ...{ volid: String(index), type: 'qemu' as const, vmid: 100 },
+      volid: String(index),
+      type: 'qemu' as const,
+      vmid: 100,
       ctime: 1_780_000_000 + Math.floor(random() * span),
     }));
     const retention: Record<string, number> = {};

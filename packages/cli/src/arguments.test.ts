@@ -70,7 +70,10 @@ describe('options', () => {
 
   it('takes any unique beginning of a name, in capitals too', () => {
     expect(parse('qm create', '100', '-mem', '64', '--CIPASS=x', '--no-onb').params).toEqual({
-      ...{ vmid: '100', memory: '64', cipassword: 'x', onboot: '0' },
+      vmid: '100',
+      memory: '64',
+      cipassword: 'x',
+      onboot: '0',
     });
     expect(parse('qm create', '100', '--output-f', 'json').options).toEqual({ 'output-format': 'json' });
     expect(() => parse('qm create', '100', '--net', 'virtio')).toThrow(

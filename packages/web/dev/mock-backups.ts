@@ -5,14 +5,15 @@ const now = () => Math.floor(Date.now() / 1000);
 const day = 86_400;
 
 const smtp = {
-  ...{
-    name: 'office',
-    type: 'smtp',
-    origin: 'user-created',
-    comment: 'IT department',
-    server: 'mail.example.com',
-  },
-  ...{ 'from-address': 'pve1@example.com', mailto: ['it@example.com'], mode: 'starttls', username: 'ryokan' },
+  name: 'office',
+  type: 'smtp',
+  origin: 'user-created',
+  comment: 'IT department',
+  server: 'mail.example.com',
+  'from-address': 'pve1@example.com',
+  mailto: ['it@example.com'],
+  mode: 'starttls',
+  username: 'ryokan',
 };
 const root = { name: 'mail-to-root', type: 'sendmail', origin: 'builtin', comment: 'Email to root@pam' };
 
@@ -22,9 +23,18 @@ export const backupRoutes: Route[] = [
     () =>
       ok([
         {
-          ...{ id: 'nightly', type: 'vzdump', enabled: 1, schedule: '22:00', all: 1, storage: 'backup-nfs' },
-          ...{ 'copy-to': 'offsite', 'repeat-missed': 1, 'boot-test': 'random' },
-          ...{ 'next-run': now() + 3600, 'prune-backups': { 'keep-daily': 7 }, comment: 'Every night' },
+          id: 'nightly',
+          type: 'vzdump',
+          enabled: 1,
+          schedule: '22:00',
+          all: 1,
+          storage: 'backup-nfs',
+          'copy-to': 'offsite',
+          'repeat-missed': 1,
+          'boot-test': 'random',
+          'next-run': now() + 3600,
+          'prune-backups': { 'keep-daily': 7 },
+          comment: 'Every night',
         },
       ]),
   ],
@@ -64,7 +74,9 @@ export const backupRoutes: Route[] = [
     () =>
       ok(
         Array.from({ length: 30 }, (_, age) => ({
-          ...{ volid: `backup-nfs:${age}`, ctime: now() - age * day, type: 'qemu' },
+          volid: `backup-nfs:${age}`,
+          ctime: now() - age * day,
+          type: 'qemu',
           mark: age < 7 ? 'keep' : 'remove',
         })),
       ),

@@ -17,8 +17,16 @@ export const clusterRoutes: readonly Route[] = [
     () =>
       ok(
         records.map(([method, path, user, result, params, reason], index) => ({
-          ...{ seq: records.length - index, time: Date.now() - index * 500_000, node: 'pve1' },
-          ...{ method, path, user, result, params, from: '192.0.2.7', ...(reason ? { reason } : {}) },
+          seq: records.length - index,
+          time: Date.now() - index * 500_000,
+          node: 'pve1',
+          method,
+          path,
+          user,
+          result,
+          params,
+          from: '192.0.2.7',
+          ...(reason ? { reason } : {}),
         })),
       ),
   ],
@@ -31,12 +39,20 @@ export const clusterRoutes: readonly Route[] = [
         { id: 'master', type: 'master', node: nodes[0], status: `${nodes[0]} (active)` },
         { id: 'fencing', type: 'fencing', node: nodes[0], status: 'armed', 'armed-state': 'armed' },
         ...nodes.map((node, index) => ({
-          ...{ id: `lrm:${node}`, type: 'lrm', node, state: index === 2 ? 'unknown' : 'online' },
+          id: `lrm:${node}`,
+          type: 'lrm',
+          node,
+          state: index === 2 ? 'unknown' : 'online',
           status: `${node} (${index === 2 ? 'old timestamp - dead?' : 'active'})`,
         })),
         ...[100, 103].map((vmid, index) => ({
-          ...{ id: `service:vm:${vmid}`, type: 'service', node: nodes[index], sid: `vm:${vmid}` },
-          ...{ status: `vm:${vmid}`, state: index === 0 ? 'started' : 'recovery', request_state: 'started' },
+          id: `service:vm:${vmid}`,
+          type: 'service',
+          node: nodes[index],
+          sid: `vm:${vmid}`,
+          status: `vm:${vmid}`,
+          state: index === 0 ? 'started' : 'recovery',
+          request_state: 'started',
         })),
       ]),
   ],
@@ -46,8 +62,13 @@ export const clusterRoutes: readonly Route[] = [
       ok([
         { id: 'cluster', type: 'cluster', name: 'lab', version: 3, nodes: nodes.length, quorate: 1 },
         ...nodes.map((name, index) => ({
-          ...{ id: `node/${name}`, type: 'node', name, ip: addressOf(index), nodeid: index + 1 },
-          ...{ local: index === 0 ? 1 : 0, online: index === 2 ? 0 : 1 },
+          id: `node/${name}`,
+          type: 'node',
+          name,
+          ip: addressOf(index),
+          nodeid: index + 1,
+          local: index === 0 ? 1 : 0,
+          online: index === 2 ? 0 : 1,
         })),
       ]),
   ],
@@ -56,8 +77,11 @@ export const clusterRoutes: readonly Route[] = [
     ({ nodes }) =>
       ok(
         nodes.map((name, index) => ({
-          ...{ node: name, name, nodeid: String(index + 1) },
-          ...{ quorum_votes: '1', ring0_addr: addressOf(index) },
+          node: name,
+          name,
+          nodeid: String(index + 1),
+          quorum_votes: '1',
+          ring0_addr: addressOf(index),
         })),
       ),
   ],

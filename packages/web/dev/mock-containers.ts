@@ -2,11 +2,20 @@
 import { ok, type Route } from './mock-reply.ts';
 
 const template = (name: string, version: string, section: string, headline: string) => ({
-  ...{ template: `${name}_${version}_amd64.tar.zst`, package: name, version, section, headline },
-  ...{ type: 'lxc', os: name.replace(/-standard$/, ''), architecture: 'amd64' },
-  ...{ description: `${headline}.\nMade up for looking at the page.`, maintainer: 'nobody@example.com' },
-  ...{ location: `${section}/${name}_${version}_amd64.tar.zst`, source: 'https://templates.example.com' },
-  ...{ infopage: 'https://templates.example.com/about', sha512sum: '0' },
+  template: `${name}_${version}_amd64.tar.zst`,
+  package: name,
+  version,
+  section,
+  headline,
+  type: 'lxc',
+  os: name.replace(/-standard$/, ''),
+  architecture: 'amd64',
+  description: `${headline}.\nMade up for looking at the page.`,
+  maintainer: 'nobody@example.com',
+  location: `${section}/${name}_${version}_amd64.tar.zst`,
+  source: 'https://templates.example.com',
+  infopage: 'https://templates.example.com/about',
+  sha512sum: '0',
 });
 
 export const containerRoutes: readonly Route[] = [

@@ -14,7 +14,11 @@ export const haRoutes: readonly Route[] = [
       ok([
         { rule: 'web', type: 'node-affinity', resources: 'vm:100', nodes: 'pve1:2,pve2', strict: 0, digest },
         {
-          ...{ rule: 'apart', type: 'resource-affinity', resources: 'vm:100', affinity: 'negative', digest },
+          rule: 'apart',
+          type: 'resource-affinity',
+          resources: 'vm:100',
+          affinity: 'negative',
+          digest,
           problem: 'it needs at least two resources',
         },
       ]),
@@ -45,9 +49,13 @@ export const haRoutes: readonly Route[] = [
     'GET /cluster/ha/what-if',
     ({ guests }, _, { node }) =>
       ok({
-        ...{ node, quorate: 1, nodes: [{ node: 'pve2', memory: 1.14 }] },
+        node,
+        quorate: 1,
+        nodes: [{ node: 'pve2', memory: 1.14 }],
         guests: [...guests.values()].slice(0, 4).map(({ vmid, name }, index) => ({
-          ...{ vmid, name, type: 'qemu' },
+          vmid,
+          name,
+          type: 'qemu',
           ...(index < 2
             ? { outcome: 'recovered', target: 'pve2', seconds: 18 }
             : { outcome: 'lost', reason: 'it is not highly available' }),
@@ -66,10 +74,14 @@ export const haRoutes: readonly Route[] = [
         allowed_nodes: [nodes[1]],
         not_allowed_nodes: { pve3: { unavailable_storages: ['fast'] } },
         local_disks: [0, 1].map((disk) => ({
-          ...{ volid: `local:${vmid}/vm-${vmid}-disk-${disk}.qcow2`, size: 32 * GiB },
-          ...{ cdrom: false, is_unused: false },
+          volid: `local:${vmid}/vm-${vmid}-disk-${disk}.qcow2`,
+          size: 32 * GiB,
+          cdrom: false,
+          is_unused: false,
         })),
-        ...{ local_resources: [], 'mapped-resources': [], 'mapped-resource-info': {} },
+        local_resources: [],
+        'mapped-resources': [],
+        'mapped-resource-info': {},
         'has-dbus-vmstate': true,
       }),
   ],
@@ -82,12 +94,27 @@ export const haRoutes: readonly Route[] = [
     () =>
       ok([
         {
-          ...{ id: '100-0', type: 'local', guest: 100, jobnum: 0, target: 'pve2', schedule: '*/15' },
-          ...{ last_sync: now() - 400, next_sync: now() + 500, duration: 3.2, fail_count: 0 },
+          id: '100-0',
+          type: 'local',
+          guest: 100,
+          jobnum: 0,
+          target: 'pve2',
+          schedule: '*/15',
+          last_sync: now() - 400,
+          next_sync: now() + 500,
+          duration: 3.2,
+          fail_count: 0,
         },
         {
-          ...{ id: '103-0', type: 'local', guest: 103, jobnum: 0, target: 'pve2', schedule: '*/5' },
-          ...{ last_sync: now() - 9000, fail_count: 3, error: "storage 'local' on node 'pve2' is full" },
+          id: '103-0',
+          type: 'local',
+          guest: 103,
+          jobnum: 0,
+          target: 'pve2',
+          schedule: '*/5',
+          last_sync: now() - 9000,
+          fail_count: 3,
+          error: "storage 'local' on node 'pve2' is full",
         },
       ]),
   ],

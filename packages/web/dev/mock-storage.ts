@@ -23,8 +23,13 @@ const backupsOn = (storage: string, vmid: number) =>
   ['2026-12-03T01:00:00Z', '2026-12-02T01:00:00Z', '2026-12-01T01:00:00Z'].map((time, age) => {
     const ctime = Math.floor(Date.parse(time) / 1000);
     return {
-      ...{ volid: `${storage}:backup/vm/${vmid}/${time}`, content: 'backup', format: 'pbs-vm', vmid },
-      ...{ size: 32 * GiB, ctime, encrypted: '0e:ab:d4' },
+      volid: `${storage}:backup/vm/${vmid}/${time}`,
+      content: 'backup',
+      format: 'pbs-vm',
+      vmid,
+      size: 32 * GiB,
+      ctime,
+      encrypted: '0e:ab:d4',
       ...(age === 0 ? { 'immutable-until': Math.floor(Date.now() / 1000) + 86_400 } : {}),
       ...(age === 1 ? { protected: 1, notes: 'before the upgrade' } : {}),
     };
@@ -59,7 +64,9 @@ export const storageRoutes: readonly Route[] = [
     (_, [, node, storage]) =>
       ok({
         ...nodeStorage(node as string, storage as string),
-        ...{ features: ['snapshots', 'clones', 'thin'], provisioned: 1840 * GiB, metadata: 0.12 },
+        features: ['snapshots', 'clones', 'thin'],
+        provisioned: 1840 * GiB,
+        metadata: 0.12,
       }),
   ],
   [
@@ -112,16 +119,25 @@ export const storageRoutes: readonly Route[] = [
     'GET /nodes/([^/]+)/disks/zfs/tank',
     () => {
       const disk = (name: string, state: string, read: number) => ({
-        ...{ name, state, read, write: 0, cksum: read * 2, msg: '', leaf: 1 },
+        name,
+        state,
+        read,
+        write: 0,
+        cksum: read * 2,
+        msg: '',
+        leaf: 1,
       });
       const mirror = { ...disk('mirror-0', 'DEGRADED', 0), leaf: 0 };
       return ok({
-        ...{ name: 'tank', state: 'DEGRADED', errors: 'No known data errors' },
+        name: 'tank',
+        state: 'DEGRADED',
+        errors: 'No known data errors',
         status: 'One or more devices are faulted in response to persistent errors.',
         action: 'Replace the faulted device, or use zpool clear to mark it repaired.',
         children: [
           {
-            ...{ ...disk('tank', 'DEGRADED', 0), leaf: 0 },
+            ...disk('tank', 'DEGRADED', 0),
+            leaf: 0,
             children: [
               { ...mirror, children: [disk('/dev/sdf', 'ONLINE', 0), disk('/dev/sdg', 'FAULTED', 14)] },
             ],
@@ -149,14 +165,21 @@ export const storageRoutes: readonly Route[] = [
     'GET /nodes/([^/]+)/disks/smart',
     () =>
       ok({
-        ...{ health: 'PASSED', type: 'ata' },
+        health: 'PASSED',
+        type: 'ata',
         attributes: [
           ['5', 'Reallocated_Sector_Ct', 100, 10, '0'],
           ['9', 'Power_On_Hours', 96, 0, '31337'],
           ['194', 'Temperature_Celsius', 64, 0, '36 (Min/Max 18/52)'],
           ['197', 'Current_Pending_Sector', 100, 0, '0'],
         ].map(([id, name, value, threshold, raw]) => ({
-          ...{ id, name, value, worst: value, threshold, raw, flags: '-O--CK' },
+          id,
+          name,
+          value,
+          worst: value,
+          threshold,
+          raw,
+          flags: '-O--CK',
           fail: id === '197' ? 'In_the_past' : '-',
         })),
       }),
@@ -166,21 +189,55 @@ export const storageRoutes: readonly Route[] = [
     () =>
       ok([
         {
-          ...{ devpath: '/dev/nvme0n1', type: 'nvme', size: 960 * GiB, gpt: 1, mounted: 1, osdid: -1 },
-          ...{ model: 'SAMSUNG MZQL2960HCJR', serial: 'S64FNE0R800123', health: 'PASSED', wearout: 97 },
-          ...{ used: 'partitions', usage: '/, /boot/efi' },
+          devpath: '/dev/nvme0n1',
+          type: 'nvme',
+          size: 960 * GiB,
+          gpt: 1,
+          mounted: 1,
+          osdid: -1,
+          model: 'SAMSUNG MZQL2960HCJR',
+          serial: 'S64FNE0R800123',
+          health: 'PASSED',
+          wearout: 97,
+          used: 'partitions',
+          usage: '/, /boot/efi',
         },
         {
-          ...{ devpath: '/dev/sda', type: 'hdd', size: 7452 * GiB, gpt: 0, mounted: 0, osdid: -1 },
-          ...{ model: 'ST8000NM000A', serial: 'WSD12345', health: 'PASSED', wearout: 'N/A' },
+          devpath: '/dev/sda',
+          type: 'hdd',
+          size: 7452 * GiB,
+          gpt: 0,
+          mounted: 0,
+          osdid: -1,
+          model: 'ST8000NM000A',
+          serial: 'WSD12345',
+          health: 'PASSED',
+          wearout: 'N/A',
         },
         {
-          ...{ devpath: '/dev/sdb', type: 'hdd', size: 7452 * GiB, gpt: 0, mounted: 0, osdid: -1 },
-          ...{ model: 'ST8000NM000A', serial: 'WSD12346', health: 'FAILED', wearout: 'N/A', used: 'ext4' },
+          devpath: '/dev/sdb',
+          type: 'hdd',
+          size: 7452 * GiB,
+          gpt: 0,
+          mounted: 0,
+          osdid: -1,
+          model: 'ST8000NM000A',
+          serial: 'WSD12346',
+          health: 'FAILED',
+          wearout: 'N/A',
+          used: 'ext4',
         },
         ...['c', 'd', 'e'].map((letter, index) => ({
-          ...{ devpath: `/dev/sd${letter}`, type: 'hdd', size: 7452 * GiB, gpt: 0, mounted: 0, osdid: -1 },
-          ...{ model: 'ST8000NM000A', serial: `WSD1235${index}`, health: 'PASSED', wearout: 'N/A' },
+          devpath: `/dev/sd${letter}`,
+          type: 'hdd',
+          size: 7452 * GiB,
+          gpt: 0,
+          mounted: 0,
+          osdid: -1,
+          model: 'ST8000NM000A',
+          serial: `WSD1235${index}`,
+          health: 'PASSED',
+          wearout: 'N/A',
         })),
       ]),
   ],

@@ -24,8 +24,17 @@ const phone = { width: 390, height: 844 };
 async function burst(server: MockServer): Promise<void> {
   for (const guest of server.data.guests.values()) {
     server.data.emit('resource', {
-      ...{ id: `qemu/${guest.vmid}`, type: 'qemu', vmid: guest.vmid, node: guest.node, name: guest.name },
-      ...{ status: 'running', cpu: 0.9, maxcpu: 2, mem: 1, maxmem: 2, uptime: 5 },
+      id: `qemu/${guest.vmid}`,
+      type: 'qemu',
+      vmid: guest.vmid,
+      node: guest.node,
+      name: guest.name,
+      status: 'running',
+      cpu: 0.9,
+      maxcpu: 2,
+      mem: 1,
+      maxmem: 2,
+      uptime: 5,
     });
   }
 }
@@ -308,7 +317,11 @@ describe('several tabs', () => {
       const heading = second.getByRole('heading', { name: 'seen-all-the-same' });
       const renamed = async () => {
         server.data.emit('resource', {
-          ...{ id: 'qemu/101', type: 'qemu', vmid: 101, node: 'pve1', name: 'seen-all-the-same' },
+          id: 'qemu/101',
+          type: 'qemu',
+          vmid: 101,
+          node: 'pve1',
+          name: 'seen-all-the-same',
           status: 'running',
         });
         await heading.waitFor({ timeout: 1000 }).catch(() => undefined);

@@ -33,8 +33,13 @@ test.each([
 
 describe('a change that breaks a program is found', () => {
   const method = (params: TProperties, returns: TProperties = {}): Method => ({
-    ...{ id: 'x', verb: 'PUT', path: '/x', description: '', permission: { user: 'all' } },
-    ...{ params: Type.Object(params), returns: Type.Object(returns) },
+    id: 'x',
+    verb: 'PUT',
+    path: '/x',
+    description: '',
+    permission: { user: 'all' },
+    params: Type.Object(params),
+    returns: Type.Object(returns),
   });
   const changes = (before: TProperties, after: TProperties) =>
     breakingChanges(pictureOf([method(before)], []), pictureOf([method(after)], []));

@@ -44,7 +44,10 @@ async function furnish(node: TestNode, admin: ApiSession): Promise<void> {
   for (const storage of ['mine', 'theirs']) {
     const path = join(node.dataDir, 'storage', storage);
     await admin.call('POST', '/storage', {
-      ...{ type: 'dir', storage, path, content: 'images,rootdir,iso,vztmpl,snippets,backup,import' },
+      type: 'dir',
+      storage,
+      path,
+      content: 'images,rootdir,iso,vztmpl,snippets,backup,import',
     });
     await mkdir(join(path, 'template/cache'), { recursive: true });
     await writeBusyboxTemplate(join(path, 'template/cache/x.tar.gz'));
@@ -71,7 +74,10 @@ async function furnish(node: TestNode, admin: ApiSession): Promise<void> {
   for (const vmid of [101, 201, 203]) {
     const storage = vmid === 101 ? 'theirs' : 'mine';
     await admin.run('POST', `${node.path}/lxc`, {
-      ...{ vmid, ostemplate: `${storage}:vztmpl/x.tar.gz`, rootfs: `${storage}:0.02`, unprivileged: 1 },
+      vmid,
+      ostemplate: `${storage}:vztmpl/x.tar.gz`,
+      rootfs: `${storage}:0.02`,
+      unprivileged: 1,
     });
   }
 }
@@ -91,19 +97,28 @@ async function makeUser(
 }
 
 const ownSamples = (node: string): Readonly<Record<string, string>> => ({
-  ...{
-    node,
-    storage: 'mine',
-    userid: 'member@pve',
-    groupid: 'mine',
-    groups: 'mine',
-    poolid: 'mine',
-    pool: 'mine',
-    id: 'mine',
-  },
-  ...{ realm: 'pve', tokenid: 'tok', snapname: 'current', volume: 'iso/x.iso', command: 'info version' },
-  ...{ disk: 'scsi1', ostemplate: 'mine:vztmpl/x.tar.gz', roleid: 'Fetcher', privilege: 'VM.Audit' },
-  ...{ path: '/vms/200', size: '+1M', schedule: 'daily', roles: 'PVEVMUser', target: 'mine:iso/y.iso' },
+  node,
+  storage: 'mine',
+  userid: 'member@pve',
+  groupid: 'mine',
+  groups: 'mine',
+  poolid: 'mine',
+  pool: 'mine',
+  id: 'mine',
+  realm: 'pve',
+  tokenid: 'tok',
+  snapname: 'current',
+  volume: 'iso/x.iso',
+  command: 'info version',
+  disk: 'scsi1',
+  ostemplate: 'mine:vztmpl/x.tar.gz',
+  roleid: 'Fetcher',
+  privilege: 'VM.Audit',
+  path: '/vms/200',
+  size: '+1M',
+  schedule: 'daily',
+  roles: 'PVEVMUser',
+  target: 'mine:iso/y.iso',
 });
 
 /** Why the call is refused for want of rights; undefined when it is not. */

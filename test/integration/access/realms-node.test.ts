@@ -59,8 +59,16 @@ describe.skipIf(slapdReason !== '')(`realms of a node${slapdReason ? ` (${slapdR
   });
 
   const ldap = () => ({
-    ...{ type: 'ldap', server1: '127.0.0.1', port: directory.tlsPort, mode: 'ldaps', verify: true },
-    ...{ capath: directory.ca, base_dn: users, group_dn: groups, user_attr: 'uid', bind_dn: readerDn },
+    type: 'ldap',
+    server1: '127.0.0.1',
+    port: directory.tlsPort,
+    mode: 'ldaps',
+    verify: true,
+    capath: directory.ca,
+    base_dn: users,
+    group_dn: groups,
+    user_attr: 'uid',
+    bind_dn: readerDn,
     password: secret,
   });
 
@@ -128,7 +136,9 @@ describe.skipIf(slapdReason !== '')(`realms of a node${slapdReason ? ` (${slapdR
     expect(await admin.get(`${jobs}/hourly`)).toMatchObject({ 'last-run': expect.any(Number) });
     await admin.call('DELETE', `${jobs}/hourly`);
     const next = await admin.get<{ timestamp: number; utc: string }[]>('/cluster/jobs/schedule-analyze', {
-      ...{ schedule: '*-1-1 0:00', starttime: 1_767_225_600, iterations: 2 },
+      schedule: '*-1-1 0:00',
+      starttime: 1_767_225_600,
+      iterations: 2,
     });
     expect(next).toHaveLength(2);
     expect(next[0]?.utc).toMatch(/^\w{3} \w{3} [ \d]\d \d\d:\d\d:\d\d 20\d\d$/);

@@ -15,9 +15,16 @@ beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid: 400, name: 'web', memory: 32, scsihw: 'virtio-scsi-single', description: 'two\nlines' },
-    ...{ scsi0: 'local:0.25,format=qcow2', virtio0: 'local:0.0625,format=raw' },
-    ...{ scsi1: 'local:0.01,backup=0', bios: 'ovmf', efidisk0: 'local:0,efitype=4m' },
+    vmid: 400,
+    name: 'web',
+    memory: 32,
+    scsihw: 'virtio-scsi-single',
+    description: 'two\nlines',
+    scsi0: 'local:0.25,format=qcow2',
+    virtio0: 'local:0.0625,format=raw',
+    scsi1: 'local:0.01,backup=0',
+    bios: 'ovmf',
+    efidisk0: 'local:0,efitype=4m',
   });
   const { scsi0 = '', virtio0 = '' } = await config(400);
   await run('qemu-io', [
@@ -91,7 +98,8 @@ test('a running VM is backed up as it was at the beginning, while it goes on wri
   const before = await admin.run('POST', qemu(400, '/clone'), { newid: 402 }).then(() => config(402));
   const running = backUp({ bwlimit: 20_000 });
   await waitFor(async () => (await nodeNames()).includes('moment-virtio0'), {
-    ...{ timeout: 30, what: 'the disks held for the backup' },
+    timeout: 30,
+    what: 'the disks held for the backup',
   });
   expect(await monitor('qemu-io -d scsi0 "write -P 9 30M 10M"')).not.toMatch(/failed|rror/);
   await running;
@@ -111,7 +119,10 @@ test('a running VM with an I/O thread is backed up by way of copies, which are g
   await mkdir(join(discs, 'template/iso'), { recursive: true });
   await writeFile(join(discs, 'template/iso/a.iso'), Buffer.alloc(65_536));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid: 410, memory: 32, scsihw: 'virtio-scsi-single', scsi0: 'local:0.1,format=qcow2,iothread=1' },
+    vmid: 410,
+    memory: 32,
+    scsihw: 'virtio-scsi-single',
+    scsi0: 'local:0.1,format=qcow2,iothread=1',
     ide2: 'discs:iso/a.iso,media=cdrom',
   });
   const { scsi0 = '' } = await config(410);

@@ -30,9 +30,15 @@ beforeAll(async () => {
   await mkdir(discs, { recursive: true });
   await copyFile(tiny.iso, join(discs, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid: 440, name: 'web', memory: 128, scsihw: 'virtio-scsi-pci', serial0: 'socket' },
-    ...{ boot: 'order=ide2', ide2: 'local:iso/tiny.iso,media=cdrom' },
-    ...{ scsi0: 'local:0.25,format=qcow2', virtio0: 'local:0.01,format=raw' },
+    vmid: 440,
+    name: 'web',
+    memory: 128,
+    scsihw: 'virtio-scsi-pci',
+    serial0: 'socket',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    scsi0: 'local:0.25,format=qcow2',
+    virtio0: 'local:0.01,format=raw',
   });
   const { scsi0 = '' } = await config(440);
   await run('qemu-io', [
@@ -154,9 +160,15 @@ test('a backup server takes the increments of the same VM, and gives them back',
   const server = await TestBackupServer.start(keys);
   try {
     await node.addStorage({
-      ...{ storage: 'pbs', type: 'pbs', server: '127.0.0.1', port: server.port, datastore: 'store' },
-      ...{ username: server.token, password: server.secret, fingerprint: server.fingerprint },
-      ...{ 'encryption-key': 'autogen' },
+      storage: 'pbs',
+      type: 'pbs',
+      server: '127.0.0.1',
+      port: server.port,
+      datastore: 'store',
+      username: server.token,
+      password: server.secret,
+      fingerprint: server.fingerprint,
+      'encryption-key': 'autogen',
     });
     const [definition] = (await admin.get<object[]>('/storage?type=pbs')) ?? [];
     expect(definition).toMatchObject({ 'encryption-key': expect.stringMatching(/^..:/) });

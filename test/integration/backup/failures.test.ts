@@ -31,8 +31,13 @@ beforeAll(async () => {
   await mkdir(folder, { recursive: true });
   await copyFile(tiny.iso, join(folder, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid: 420, memory: 128, serial0: 'socket', scsihw: 'virtio-scsi-pci', boot: 'order=ide2' },
-    ...{ ide2: 'local:iso/tiny.iso,media=cdrom', scsi0: 'local:0.0625,format=raw' },
+    vmid: 420,
+    memory: 128,
+    serial0: 'socket',
+    scsihw: 'virtio-scsi-pci',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    scsi0: 'local:0.0625,format=raw',
   });
   // Nothing that could be packed: 20 MB.
   const disk = join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw');

@@ -167,7 +167,12 @@ test('containers: a template is uploaded, a container of it made, changed, start
   expect(await seenBy('container', { template })).toMatchObject({
     // Its password could not be set, as nobody knows where a busybox alone keeps it; this client only looks for OK.
     created: { exitstatus: 'OK', log: expect.arrayContaining([expect.stringMatching(/password.* not set/)]) },
-    ...{ uploaded: ok, started: ok, suspended: ok, resumed: ok, rebooted: ok, stopped: ok },
+    uploaded: ok,
+    started: ok,
+    suspended: ok,
+    resumed: ok,
+    rebooted: ok,
+    stopped: ok,
     config: {
       hostname: 'from-python',
       memory: 64,

@@ -28,7 +28,10 @@ function careOf(server: EtcdServer): ClusterCare[] {
   return members.map(
     ({ name }) =>
       new ClusterCare({
-        ...{ node: name, members: () => members, tls: () => undefined, log: createLogger('test') },
+        node: name,
+        members: () => members,
+        tls: () => undefined,
+        log: createLogger('test'),
         verify: async () => true,
       }),
   );

@@ -101,7 +101,9 @@ describe('a client of one node', () => {
     writeFileSync(`${here}/dump/${backup.slice(7)}`, 'backup');
     await admin.call('PUT', `${local}/${backup}`, { notes: 'first\nsecond' });
     await admin.run('POST', `${local}/${backup}`, {
-      ...{ target: `local:${backup}`, target_node: 'pve2', delete: true },
+      target: `local:${backup}`,
+      target_node: 'pve2',
+      delete: true,
     });
     const copy = await admin.get(`/nodes/pve2/storage/local/content/${backup}`);
     expect(copy).toMatchObject({ notes: 'first\nsecond', size: 6 });

@@ -190,7 +190,10 @@ test('ACLs, attributes, capabilities and devices are in a copy; as fast as allow
 async function makeHeld(): Promise<void> {
   await lab.create(320, { rootfs: 'pool:0.1' });
   const volume = await lab.admin.call<string>('POST', `${lab.node.path}/storage/pool/content`, {
-    ...{ vmid: 320, filename: 'vm-320-disk-1.raw', size: '64M', format: 'raw' },
+    vmid: 320,
+    filename: 'vm-320-disk-1.raw',
+    size: '64M',
+    format: 'raw',
   });
   await run('mkfs.ext4', [
     '-q',

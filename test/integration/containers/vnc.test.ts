@@ -46,7 +46,11 @@ async function viewerPage(): Promise<Page> {
   );
   const { outputFiles } = await build({
     stdin: { contents: "import RFB from '@novnc/novnc'; globalThis.RFB = RFB;", resolveDir: process.cwd() },
-    ...{ bundle: true, format: 'esm', write: false, target: 'chrome110', logLevel: 'silent' },
+    bundle: true,
+    format: 'esm',
+    write: false,
+    target: 'chrome110',
+    logLevel: 'silent',
   });
   // It waits for something at its top, which only modules and async functions may.
   await page.evaluate(`(async () => { ${outputFiles[0]?.text} })()`);
@@ -98,7 +102,9 @@ test('noVNC logs in with the ticket, types, and the answer can be read on the sc
   await type('echo $((6*7)) $(hostname); stty size\n');
   await shows(/^42 box100\n25 80$/m);
   expect(await lab.admin.get(`${lab.node.path}/tasks/${opened.upid}/status`)).toMatchObject({
-    ...{ status: 'running', type: 'vncproxy', id: '100' },
+    status: 'running',
+    type: 'vncproxy',
+    id: '100',
   });
 });
 

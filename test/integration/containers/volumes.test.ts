@@ -199,7 +199,10 @@ test('XFS is mounted, grown and checked', async () => {
 test('a rescan finds sizes and forgotten volumes', async () => {
   await truncate(image(1), 64 * MiB);
   await lab.admin.call('POST', `${lab.node.path}/storage/local/content`, {
-    ...{ vmid: 402, filename: 'vm-402-disk-9.raw', size: '4M', format: 'raw' },
+    vmid: 402,
+    filename: 'vm-402-disk-9.raw',
+    size: '4M',
+    format: 'raw',
   });
   const { stdout } = await pct('rescan', '--vmid', '402', '--dryrun', '1');
   expect(stdout).toContain("size of 'mp0' is 64M");

@@ -53,7 +53,8 @@ describe('a copy of a container on another node', () => {
     await vi.waitFor(
       async () => expect(await first.cli('pvesr', 'status')).toMatch(/100-0 +Yes +\S+ +\d.* OK$/m),
       {
-        ...{ timeout: 30_000, interval: 200 },
+        timeout: 30_000,
+        interval: 200,
       },
     );
     expect(await treesOn(second)).toEqual(['disk-0']);

@@ -83,8 +83,12 @@ async function load(guest: string, cluster = '[OPTIONS]\nenable: 1\n', node?: st
       ? {}
       : {
           node: {
-            ...{ path: 'host.fw', document: parseDocument(node), apiPort: 8006 },
-            ...{ localNetworks: [], bridges: ['br0'], helpers: node.includes('ftp') ? ['ftp'] : [] },
+            path: 'host.fw',
+            document: parseDocument(node),
+            apiPort: 8006,
+            localNetworks: [],
+            bridges: ['br0'],
+            helpers: node.includes('ftp') ? ['ftp'] : [],
           },
         }),
     ...features,

@@ -40,7 +40,11 @@ beforeAll(async () => {
   await mkdir(folder, { recursive: true });
   await copyFile(tiny.iso, join(folder, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, memory: 128, serial0: 'socket', boot: 'order=ide2', ide2: 'local:iso/tiny.iso,media=cdrom' },
+    vmid,
+    memory: 128,
+    serial0: 'socket',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
     net0: 'virtio=BC:24:11:00:04:00,bridge=vmbr0,firewall=1',
   });
 }, 300_000);

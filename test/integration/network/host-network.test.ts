@@ -185,7 +185,11 @@ test('firewall rules of a browser go unless it confirms them over a new connecti
   const browser = new ApiSession(machine.url, { ...admin.headers, 'Ryokan-Confirms': '1' });
   const block = (dport: number, session = browser) =>
     session.call('POST', '/nodes/machine/firewall/rules', {
-      ...{ type: 'in', action: 'DROP', proto: 'tcp', dport: String(dport), enable: 1 },
+      type: 'in',
+      action: 'DROP',
+      proto: 'tcp',
+      dport: String(dport),
+      enable: 1,
     });
   const keep = () => browser.call('PUT', '/nodes/machine/firewall/pending-change');
   const rules = () => machine.inside.run('nft', 'list', 'ruleset');

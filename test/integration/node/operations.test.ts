@@ -183,7 +183,8 @@ describe('access', () => {
     expect(all['/vms/100']).toMatchObject({ 'VM.Console': 1 });
     expect(all['/storage'] ?? {}).toEqual({});
     await admin.call('PUT', '/access/password', {
-      ...{ userid: login.userid, password: 'other-password' },
+      userid: login.userid,
+      password: 'other-password',
       'confirmation-password': await node.adminPassword(),
     });
     await expect(logIn(node.url, login.userid, login.password)).rejects.toThrow(/401/);
@@ -194,7 +195,11 @@ describe('access', () => {
     });
     const check = (params: Record<string, string>) =>
       session.answer('POST', '/access/vncticket', {
-        ...{ authid: login.userid, vncticket: ticket, path: '/vms/100', privs: 'VM.Console', port },
+        authid: login.userid,
+        vncticket: ticket,
+        path: '/vms/100',
+        privs: 'VM.Console',
+        port,
         ...params,
       });
     expect((await check({})).status).toBe(200);

@@ -82,8 +82,12 @@ describe('a running guest', () => {
       const answer = await session.uploadFile(upload, tiny.iso, { content: 'iso' });
       expect((await session.taskEnd(jsonOf<string>(answer).data)).exitstatus).toBe('OK');
       await session.run('POST', `${node.path}/qemu`, {
-        ...{ vmid: 100, name: 'survivor', memory: 256, serial0: 'socket' },
-        ...{ ide2: 'local:iso/tiny-guest.iso,media=cdrom', boot: 'order=ide2' },
+        vmid: 100,
+        name: 'survivor',
+        memory: 256,
+        serial0: 'socket',
+        ide2: 'local:iso/tiny-guest.iso,media=cdrom',
+        boot: 'order=ide2',
       });
       await session.run('POST', `${node.path}/qemu/100/status/start`);
     });

@@ -38,7 +38,11 @@ describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : 
     const old = await before.admin();
     // The controller is one whose disks go without the guest's help.
     await old.run('POST', `${before.path}/qemu`, {
-      ...{ vmid: 106, memory: 16, kvm: 0, scsihw: 'virtio-scsi-pci', scsi0: 'local:1' },
+      vmid: 106,
+      memory: 16,
+      kvm: 0,
+      scsihw: 'virtio-scsi-pci',
+      scsi0: 'local:1',
     });
     for (const guest of guests) {
       await old.run('POST', `${before.path}/${guest}/status/start`);

@@ -85,7 +85,10 @@ it('sends a disk decrypted unless its snapshots come along, which open for the s
   };
   const paths = { root: folder, storage: join(folder, 'streams'), run: folder, spool: folder };
   const manager = createStorageManager({
-    ...{ store: new MemoryStore(), paths, node: 'test', log: createLogger('test', 'silent') },
+    store: new MemoryStore(),
+    paths,
+    node: 'test',
+    log: createLogger('test', 'silent'),
     types: { dir: { ...dir, create } },
   });
   const services = { storage: manager, paths };
@@ -126,7 +129,11 @@ it('follows a guest through clone, move, backup and restore, and its key is seen
   const config = (vmid: number) => admin.get<Record<string, string>>(qemu(vmid, '/config'));
   const disk = 'local:0.015625,format=luks';
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid: 500, memory: 64, scsihw: 'virtio-scsi-single', scsi0: disk, scsi1: 'local:0.015625' },
+    vmid: 500,
+    memory: 64,
+    scsihw: 'virtio-scsi-single',
+    scsi0: disk,
+    scsi1: 'local:0.015625',
   });
   await admin.run('POST', qemu(500, '/status/start'));
   await inGuest(500, 'scsi0', 'write -P 0x41 1M 64k');

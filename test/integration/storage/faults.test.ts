@@ -71,8 +71,12 @@ async function shows(vmid: number, qmpstatus: string, warning?: RegExp): Promise
 
 async function boot(vmid: number, params: Record<string, unknown>): Promise<GuestShell> {
   await create(vmid, {
-    ...{ memory: 192, serial0: 'socket', scsihw: 'virtio-scsi-single', boot: 'order=ide2' },
-    ...{ ide2: 'local:iso/tiny.iso,media=cdrom', ...params },
+    memory: 192,
+    serial0: 'socket',
+    scsihw: 'virtio-scsi-single',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    ...params,
   });
   await act(vmid, 'start');
   const shell = new GuestShell(node.guestSocket(vmid, 'serial0'));

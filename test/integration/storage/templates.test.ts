@@ -103,13 +103,13 @@ describe('the catalogue', () => {
       ...defaults,
     ]);
     expect((data as unknown[])[0]).toMatchObject({
-      ...{
-        package: 'good',
-        headline: 'Debian 12',
-        description: 'A small system.\n\nFor tests.',
-        section: 'system',
-      },
-      ...{ source: `${base}/images`, location: 'system/good_1.tar.zst', sha512sum: sha512 },
+      package: 'good',
+      headline: 'Debian 12',
+      description: 'A small system.\n\nFor tests.',
+      section: 'system',
+      source: `${base}/images`,
+      location: 'system/good_1.tar.zst',
+      sha512sum: sha512,
     });
     files.clear();
     expect((await list()).data).toEqual(data);

@@ -145,18 +145,23 @@ test('limits of a disk hold for its guest, not for its move, and go along', asyn
 
 test('a clone of a snapshot has its disks, on another storage and in another format, and its configuration', async () => {
   await node.addStorage({
-    ...{ storage: 'second', type: 'dir', content: 'images', path: second },
+    storage: 'second',
+    type: 'dir',
+    content: 'images',
+    path: second,
   });
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{
-      vmid: 330,
-      name: 'shop',
-      memory: 64,
-      description: 'of the shop',
-      scsi0: 'local:1',
-      virtio3: 'local:1',
-    },
-    ...{ bios: 'ovmf', efidisk0: 'local:1,efitype=4m', ide2: 'local:cloudinit', ciuser: 'me', cores: 2 },
+    vmid: 330,
+    name: 'shop',
+    memory: 64,
+    description: 'of the shop',
+    scsi0: 'local:1',
+    virtio3: 'local:1',
+    bios: 'ovmf',
+    efidisk0: 'local:1,efitype=4m',
+    ide2: 'local:cloudinit',
+    ciuser: 'me',
+    cores: 2,
   });
   const before = await config(330);
   await write(before.scsi0, 0x31);
@@ -165,11 +170,19 @@ test('a clone of a snapshot has its disks, on another storage and in another for
   await write(before.scsi0, 0x41);
   await admin.call('PUT', qemu(330, '/config'), { cores: 1, delete: 'virtio3' });
   await admin.run('POST', qemu(330, '/clone'), {
-    ...{ newid: 331, name: 'shop-then', snapname: 'then', storage: 'second', format: 'raw', bwlimit: 0 },
+    newid: 331,
+    name: 'shop-then',
+    snapname: 'then',
+    storage: 'second',
+    format: 'raw',
+    bwlimit: 0,
   });
   const clone = await config(331);
   expect(clone).toMatchObject({
-    ...{ name: 'shop-then', description: 'of the shop', cores: 2, ciuser: 'me' },
+    name: 'shop-then',
+    description: 'of the shop',
+    cores: 2,
+    ciuser: 'me',
     scsi0: 'second:331/vm-331-disk-0.raw,size=1G',
     virtio3: 'second:331/vm-331-disk-1.raw,size=1G',
     efidisk0: 'second:331/vm-331-disk-2.raw,efitype=4m,size=528K',

@@ -33,8 +33,14 @@ async function fileInImage(name: string): Promise<string> {
 describe('a guest with a cloud-init drive', () => {
   test('gets its volume when it is made, and its image when it starts', async () => {
     await admin.run('POST', `${node.path}/qemu`, {
-      ...{ vmid: 300, name: 'web', memory: 64, net0: 'virtio=BC:24:11:00:00:01', ide2: 'local:cloudinit' },
-      ...{ ciuser: 'debian', cipassword: 'geheim', ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1' },
+      vmid: 300,
+      name: 'web',
+      memory: 64,
+      net0: 'virtio=BC:24:11:00:00:01',
+      ide2: 'local:cloudinit',
+      ciuser: 'debian',
+      cipassword: 'geheim',
+      ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1',
     });
     const config = await admin.get<Record<string, string>>(qemu(300, '/config'));
     expect(config.ide2).toBe('local:300/vm-300-cloudinit.qcow2,media=cdrom,size=4M');
@@ -133,7 +139,10 @@ describe('a guest with a cloud-init drive', () => {
     };
     await act(300, 'start');
     await admin.call('PUT', qemu(300, '/config'), {
-      ...{ ciuser: 'admin', nameserver: '192.0.2.53', name: 'web2', cipassword: 'anders' },
+      ciuser: 'admin',
+      nameserver: '192.0.2.53',
+      name: 'web2',
+      cipassword: 'anders',
       delete: 'ipconfig0',
     });
     expect(await rows()).toMatchObject({

@@ -33,9 +33,14 @@ beforeAll(async () => {
   await mkdir(folder, { recursive: true });
   await copyFile(tiny.iso, join(folder, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid: 300, memory: 128, serial0: 'socket', scsihw: 'virtio-scsi-single', boot: 'order=ide2' },
-    ...{ ide2: 'local:iso/tiny.iso,media=cdrom' },
-    ...{ scsi0: `local:${diskSize},iothread=1`, scsi1: `local:${diskSize / 2},format=raw` },
+    vmid: 300,
+    memory: 128,
+    serial0: 'socket',
+    scsihw: 'virtio-scsi-single',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    scsi0: `local:${diskSize},iothread=1`,
+    scsi1: `local:${diskSize / 2},format=raw`,
   });
   await admin.run('POST', qemu(300, '/status/start'));
   shell = new GuestShell(node.guestSocket(300, 'serial0'));

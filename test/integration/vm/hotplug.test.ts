@@ -52,8 +52,12 @@ async function pendingKeys(vmid: number): Promise<string[]> {
 
 async function bootGuest(vmid: number, params: Record<string, unknown>): Promise<void> {
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, serial0: 'socket', scsihw: 'virtio-scsi-single', boot: 'order=ide2' },
-    ...{ ide2: 'local:iso/tiny.iso,media=cdrom', ...params },
+    vmid,
+    serial0: 'socket',
+    scsihw: 'virtio-scsi-single',
+    boot: 'order=ide2',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    ...params,
   });
   await admin.run('POST', qemu(vmid, '/status/start'), {}, 60);
   const shell = new GuestShell(node.guestSocket(vmid, 'serial0'));

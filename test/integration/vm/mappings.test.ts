@@ -151,7 +151,10 @@ describe('a guest with lent devices', () => {
       const kind = { usb0: 'usb', hostpci0: 'pci', virtiofs0: 'dir', cpu: 'cpu' }[key];
       const path = `/mapping/${kind}/${key === 'cpu' ? 'fast' : 'mine'}`;
       await admin.call('PUT', '/access/acl', {
-        ...{ path, roles: 'PVEMappingUser', users: 'operator@pve', delete: 1 },
+        path,
+        roles: 'PVEMappingUser',
+        users: 'operator@pve',
+        delete: 1,
       });
       const refused = await put(operator, 100, { [key]: value });
       expect([refused.status, refused.reason]).toEqual([
@@ -166,7 +169,10 @@ describe('a guest with lent devices', () => {
       expect((await put(operator, 100, value)).reason).toMatch(/^only root can set/);
     }
     await admin.call('PUT', '/access/acl', {
-      ...{ path: '/mapping/dir/mine', roles: 'PVEMappingUser', users: 'operator@pve', delete: 1 },
+      path: '/mapping/dir/mine',
+      roles: 'PVEMappingUser',
+      users: 'operator@pve',
+      delete: 1,
     });
     const clone = await operator.answer('POST', qemu(100, '/clone'), { newid: 101 });
     expect(clone.reason).toBe('Permission check failed (/mapping/dir/mine, Mapping.Use)');
@@ -280,7 +286,10 @@ describe('custom CPU models', () => {
     expect(await seen(admin)).toEqual([{ name: 'custom-fast', vendor: 'default', custom: 1 }]);
     expect(await seen(operator)).toHaveLength(1);
     await admin.call('PUT', '/access/acl', {
-      ...{ path: '/mapping/cpu/fast', roles: 'PVEMappingUser', users: 'operator@pve', delete: 1 },
+      path: '/mapping/cpu/fast',
+      roles: 'PVEMappingUser',
+      users: 'operator@pve',
+      delete: 1,
     });
     expect(await seen(operator)).toEqual([]);
     expect(await operator.get(models)).toEqual([]);

@@ -105,7 +105,9 @@ describe('QEMU hangs', () => {
     process.kill(await node.daemonPid(), 'SIGKILL');
     await node.up();
     expect(await shows(110, 'that it hangs', ({ warning }) => warning !== undefined)).toMatchObject({
-      ...{ status: 'running', qmpstatus: 'running', pid },
+      status: 'running',
+      qmpstatus: 'running',
+      pid,
     });
     expect(await status(111)).toMatchObject({ qmpstatus: 'paused' });
     const shutdown = await admin.taskEnd(

@@ -21,9 +21,17 @@ beforeAll(async () => {
   await mkdir(folder, { recursive: true });
   await copyFile(tiny.iso, join(folder, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
-    ...{ vmid, memory: 128, serial0: 'socket', boot: 'order=ide2', cores: 2, machine: 'q35' },
-    ...{ ide2: 'local:iso/tiny.iso,media=cdrom', scsihw: 'virtio-scsi-single' },
-    ...{ scsi0: 'local:1,iothread=1', virtio0: 'local:1,format=qcow2', net0: 'virtio' },
+    vmid,
+    memory: 128,
+    serial0: 'socket',
+    boot: 'order=ide2',
+    cores: 2,
+    machine: 'q35',
+    ide2: 'local:iso/tiny.iso,media=cdrom',
+    scsihw: 'virtio-scsi-single',
+    scsi0: 'local:1,iothread=1',
+    virtio0: 'local:1,format=qcow2',
+    net0: 'virtio',
     vmgenid: '1',
   });
   await admin.run('POST', qemu('/status/start'));

@@ -20,7 +20,11 @@ beforeAll(async () => {
   chain = await mkdtemp('/tmp/ryokan-chain-');
   await chmod(chain, 0o755);
   await node.addStorage({
-    ...{ storage: 'chain', type: 'dir', path: chain, content: 'images', 'snapshot-as-volume-chain': 1 },
+    storage: 'chain',
+    type: 'dir',
+    path: chain,
+    content: 'images',
+    'snapshot-as-volume-chain': 1,
   });
 });
 afterAll(async () => {
@@ -52,7 +56,8 @@ interface Kind {
 
 const kinds: Kind[] = [
   {
-    ...{ storage: 'local', vmid: 300 },
+    storage: 'local',
+    vmid: 300,
     images: () => join(node.dataDir, 'storage/images/300'),
     async snapshots(image) {
       const { stdout } = await run('qemu-img', ['snapshot', '-U', '-l', image]);
@@ -60,7 +65,8 @@ const kinds: Kind[] = [
     },
   },
   {
-    ...{ storage: 'chain', vmid: 310 },
+    storage: 'chain',
+    vmid: 310,
     images: () => join(chain, 'images/310'),
     async snapshots(image) {
       const { dir, base } = parse(image);

@@ -167,7 +167,11 @@ describe('trial:', () => {
   test('a wrong VLAN', async () => {
     await admin.call('DELETE', `${path}/vmbr0.10`);
     await admin.call('POST', path, {
-      ...{ iface: 'vmbr0.11', type: 'vlan', cidr: `${node}/24`, gateway: '198.51.100.1', autostart: 1 },
+      iface: 'vmbr0.11',
+      type: 'vlan',
+      cidr: `${node}/24`,
+      gateway: '198.51.100.1',
+      autostart: 1,
     });
     await comesBack();
     expect(await machine.inside.run('ip', '-br', 'link')).not.toContain('vmbr0.11');
@@ -196,13 +200,19 @@ describe('trial:', () => {
   test('the guided setup separates management and storage by VLAN', async () => {
     const interfaces = await admin.get<Parameters<typeof settingsOf>[1]>(path);
     const layout: Layout = {
-      ...{ pattern: 'vlans', port: 'bond0', cidr: `${node}/24`, gateway: '198.51.100.1' },
-      ...{ management: '10', storage: '20', storageCidr: '203.0.113.10/24' },
+      pattern: 'vlans',
+      port: 'bond0',
+      cidr: `${node}/24`,
+      gateway: '198.51.100.1',
+      management: '10',
+      storage: '20',
+      storageCidr: '203.0.113.10/24',
     };
     for (const { iface, type, fields } of settingsOf(layout, interfaces)) {
       const known = interfaces.some((one) => one.iface === iface);
       await admin.call(known ? 'PUT' : 'POST', known ? `${path}/${iface}` : path, {
-        ...{ type, ...(known ? {} : { iface }) },
+        type,
+        ...(known ? {} : { iface }),
         ...Object.fromEntries(
           Object.entries(fields).map(([key, value]) => [
             key,
@@ -232,7 +242,12 @@ describe('trial:', () => {
     for (const { iface, mode, port } of bonds) {
       await machine.inside.run('ip', 'link', 'add', port, 'type', 'veth', 'peer', 'name', `far${port}`);
       await admin.call('POST', path, {
-        ...{ iface, type: 'bond', slaves: port, bond_mode: mode, mtu: 9000, autostart: 1 },
+        iface,
+        type: 'bond',
+        slaves: port,
+        bond_mode: mode,
+        mtu: 9000,
+        autostart: 1,
       });
     }
     await apply(45);
@@ -257,7 +272,11 @@ describe('trial:', () => {
       '--no-monitor',
     );
     await admin.call('POST', path, {
-      ...{ iface: 'vmbr1', type: 'OVSBridge', ovs_ports: 'eno3', cidr: '192.0.2.10/24', autostart: 1 },
+      iface: 'vmbr1',
+      type: 'OVSBridge',
+      ovs_ports: 'eno3',
+      cidr: '192.0.2.10/24',
+      autostart: 1,
     });
     await apply(45);
     await phase('waiting');

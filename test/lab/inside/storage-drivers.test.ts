@@ -63,7 +63,9 @@ describe('thin volumes', () => {
     ),
   );
   killChecks('lvmthin', async () => ({
-    ...{ program, definition: { ...thin, runFolder }, everything: () => volumesOf('data') },
+    program,
+    definition: { ...thin, runFolder },
+    everything: () => volumesOf('data'),
     subject: storageSubject(
       () => createLvmThinDriver(thin, lvmHost),
       () => removeVolumes('data'),
@@ -87,7 +89,9 @@ describe('volumes of full size', () => {
   driverConformance('lvm', subject({ saferemove: '1' }));
   driverConformance('lvm-chain', subject(chained));
   const killed = (properties: Record<string, string>) => async () => ({
-    ...{ program, everything: () => volumesOf('thick'), subject: await subject(properties)() },
+    program,
+    everything: () => volumesOf('thick'),
+    subject: await subject(properties)(),
     definition: { ...config('lvm', { vgname: 'thick', ...properties }), runFolder },
   });
   killChecks('lvm', killed({}));

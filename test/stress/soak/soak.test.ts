@@ -108,7 +108,8 @@ test(
           return wrong.length === 0;
         },
         {
-          ...{ timeout: 20, every: 500 },
+          timeout: 20,
+          every: 500,
           what: () =>
             `peace in round ${rounds}, after the end of ${killed}:\n${[...wrong, ...place.facts.log].join('\n')}`,
         },

@@ -17,11 +17,18 @@ export type Ways = readonly [Variant, ...Variant[]];
 
 const phone = { width: 390, height: 844 };
 const inEnglish: Variant = {
-  ...{ name: 'en-light', locale: 'en-US', colorScheme: 'light', axe: 'everything' },
+  name: 'en-light',
+  locale: 'en-US',
+  colorScheme: 'light',
+  axe: 'everything',
   viewport: { width: 1440, height: 900 },
 };
 const inJapanese: Variant = {
-  ...{ name: 'ja-dark-phone', locale: 'ja-JP', colorScheme: 'dark', viewport: phone, axe: 'looks' },
+  name: 'ja-dark-phone',
+  locale: 'ja-JP',
+  colorScheme: 'dark',
+  viewport: phone,
+  axe: 'looks',
 };
 /** The two that differ most. */
 export const fewWays: readonly [Ways, Ways] = [[inEnglish], [inJapanese]];
@@ -29,7 +36,10 @@ export const fewWays: readonly [Ways, Ways] = [[inEnglish], [inJapanese]];
 export const allWays: Ways = [
   inEnglish,
   {
-    ...{ name: 'ja-light', locale: 'ja-JP', colorScheme: 'light', axe: 'nothing' },
+    name: 'ja-light',
+    locale: 'ja-JP',
+    colorScheme: 'light',
+    axe: 'nothing',
     viewport: { width: 1920, height: 1080 },
   },
   inJapanese,

@@ -40,8 +40,12 @@ export interface ContainerHand {
 }
 
 const createParams = (wish: Wish, template: string) => ({
-  ...{ ostemplate: template, rootfs: `${wish.storage}:${wish.size}`, hostname: wish.hostname },
-  ...{ password: wish.password, memory: 512, features: 'nesting=1' },
+  ostemplate: template,
+  rootfs: `${wish.storage}:${wish.size}`,
+  hostname: wish.hostname,
+  password: wish.password,
+  memory: 512,
+  features: 'nesting=1',
   net0: 'name=eth0,bridge=vmbr0,ip=dhcp',
 });
 

@@ -27,7 +27,11 @@ export class ContainerLab {
 
   create(vmid: number, params: Params = {}): Promise<unknown> {
     return this.admin.run('POST', `${this.node.path}/lxc`, {
-      ...{ vmid, ostemplate: busyboxTemplate, rootfs: 'local:0.1', hostname: `box${vmid}`, ...params },
+      vmid,
+      ostemplate: busyboxTemplate,
+      rootfs: 'local:0.1',
+      hostname: `box${vmid}`,
+      ...params,
     });
   }
 

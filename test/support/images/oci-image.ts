@@ -58,7 +58,9 @@ export async function writeLayout(
   };
   const json = (value: object) => Buffer.from(JSON.stringify(value));
   const image = {
-    ...{ architecture: 'amd64', os: 'linux', config },
+    architecture: 'amd64',
+    os: 'linux',
+    config,
     rootfs: { type: 'layers', diff_ids: layers.map((layer) => `sha256:${sha256(layer)}`) },
   };
   const manifest = {

@@ -50,7 +50,11 @@ export async function buildTinyGuest(cacheDir: string): Promise<TinyGuest> {
   const directory = await cachedAsset(cacheDir, {
     name: 'tiny-guest',
     inputs: {
-      ...{ revision: 1, bootDisk: bootDiskRevision, kernel, packages, modules },
+      revision: 1,
+      bootDisk: bootDiskRevision,
+      kernel,
+      packages,
+      modules,
       scripts: [tinyGuestCommandLine, inittab, sayScript, startScript([]), dhcpScript],
     },
     build: (target) => buildInto(target, kernel),

@@ -152,8 +152,12 @@ const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 export async function bundleInside(name: string): Promise<string> {
   const outfile = join(projectRoot, 'test-output', `${name}.mjs`);
   await build({
-    ...{ entryPoints: [join(projectRoot, 'test/lab/inside', `${name}.ts`)], outfile },
-    ...{ bundle: true, platform: 'node', format: 'esm', logLevel: 'warning' },
+    entryPoints: [join(projectRoot, 'test/lab/inside', `${name}.ts`)],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    logLevel: 'warning',
     // Has a program for this machine in it.
     external: ['koffi'],
     alias: { vitest: join(projectRoot, 'test/lab/inside/small-runner.ts') },

@@ -40,7 +40,10 @@ export async function prepareFaults(): Promise<Faults> {
   await build({
     entryPoints: [fileURLToPath(new URL('fault-preload.ts', import.meta.url))],
     outfile: preload,
-    ...{ bundle: true, platform: 'node', format: 'cjs', logLevel: 'warning' },
+    bundle: true,
+    platform: 'node',
+    format: 'cjs',
+    logLevel: 'warning',
   });
   let plans = 0;
   const [plan, steps] = [join(folder, 'plan.json'), join(folder, 'steps')];

@@ -55,7 +55,8 @@ const operations: readonly Operation[] = [
   {
     method: 'linkedClone',
     prepare: async ({ driver }, volume) => [await driver.makeBase(volume), 101],
-    ...{ bytes: [7], needs: 'linkedClone' },
+    bytes: [7],
+    needs: 'linkedClone',
   },
 ];
 
@@ -116,7 +117,8 @@ async function atEachMoment(
   for (const moment of [undefined, ...moments]) {
     const args = await prepare();
     const child = spawn(process.execPath, [program, JSON.stringify(definition)], {
-      ...{ stdio: ['ignore', 'ignore', 'inherit', 'ipc'], detached: true },
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      detached: true,
     });
     await says(child, 'ready');
     child.send([method, args]);

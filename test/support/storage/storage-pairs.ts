@@ -34,8 +34,10 @@ export async function copyAmongAll(
   documents: Readonly<Record<string, string>> = {},
 ): Promise<string[]> {
   const paths = {
-    ...{ root: join(folder, 'data'), storage: join(folder, 'data/storage') },
-    ...{ run: join(folder, 'run'), spool: join(folder, 'spool') },
+    root: join(folder, 'data'),
+    storage: join(folder, 'data/storage'),
+    run: join(folder, 'run'),
+    spool: join(folder, 'spool'),
   };
   for (const path of [paths.run, paths.spool]) await mkdir(path, { recursive: true });
   const store = new MemoryStore();

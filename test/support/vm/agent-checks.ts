@@ -120,7 +120,9 @@ export function agentTests(of: () => AgentGuest): void {
     expect(await read({ file: '/tmp/bytes', decode: 0 })).toEqual({ content: '/wAB', 'bytes-read': 3 });
     expect(await shell(of(), 'od -An -tx1 /tmp/bytes')).toBe(' ff 00 01\n');
     expect(await read({ file: '/tmp/text', offset: 3, count: 3 })).toEqual({
-      ...{ content: '館', 'bytes-read': 3, truncated: 1 },
+      content: '館',
+      'bytes-read': 3,
+      truncated: 1,
     });
     await shell(of(), 'rm /tmp/text /tmp/bytes');
     const refused = await refusal('POST', 'file-write', { file: '/no/such/folder/x', content: 'x' });

@@ -35,8 +35,14 @@ export class FreezeGuest {
     await mkdir(folder, { recursive: true });
     await copyFile(iso, join(folder, 'tiny.iso'));
     await this.admin.run('POST', `${node.path}/qemu`, {
-      ...{ vmid, memory: 192, serial0: 'socket', boot: 'order=ide2', agent: 'enabled=1,type=isa' },
-      ...{ ide2: 'local:iso/tiny.iso,media=cdrom', scsihw: 'virtio-scsi-single', scsi0: 'local:0.0625' },
+      vmid,
+      memory: 192,
+      serial0: 'socket',
+      boot: 'order=ide2',
+      agent: 'enabled=1,type=isa',
+      ide2: 'local:iso/tiny.iso,media=cdrom',
+      scsihw: 'virtio-scsi-single',
+      scsi0: 'local:0.0625',
     });
     const raw = join(node.dataDir, 'agent.raw');
     await writeAgentDisk(raw);

@@ -55,7 +55,11 @@ export class SnapshotGuest {
     const chain = await mkdtemp('/tmp/ryokan-chain-');
     await chmod(chain, 0o755);
     await node.addStorage({
-      ...{ storage: 'chain', type: 'dir', path: chain, content: 'images', 'snapshot-as-volume-chain': 1 },
+      storage: 'chain',
+      type: 'dir',
+      path: chain,
+      content: 'images',
+      'snapshot-as-volume-chain': 1,
     });
     const folder = join(node.dataDir, 'storage/template/iso');
     await mkdir(folder, { recursive: true });
@@ -70,9 +74,15 @@ export class SnapshotGuest {
 
   async #boot(): Promise<void> {
     await this.admin.run('POST', `${this.node.path}/qemu`, {
-      ...{ vmid, memory: 128, serial0: 'socket', boot: 'order=ide2', vmstatestorage: 'local' },
-      ...{ ide2: 'local:iso/tiny.iso,media=cdrom', scsihw: 'virtio-scsi-single' },
-      ...{ scsi0: 'local:1,format=qcow2,iothread=1', virtio0: 'chain:1,format=qcow2' },
+      vmid,
+      memory: 128,
+      serial0: 'socket',
+      boot: 'order=ide2',
+      vmstatestorage: 'local',
+      ide2: 'local:iso/tiny.iso,media=cdrom',
+      scsihw: 'virtio-scsi-single',
+      scsi0: 'local:1,format=qcow2,iothread=1',
+      virtio0: 'chain:1,format=qcow2',
     });
     await this.run('POST', '/status/start');
     await booted(this.port);

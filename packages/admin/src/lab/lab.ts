@@ -105,7 +105,10 @@ async function down(cluster: LabCluster): Promise<void> {
 async function status(cluster: LabCluster, format: string): Promise<void> {
   const nodes = await Promise.all(
     cluster.nodes.map(async (node) => ({
-      ...{ name: node.name, url: node.url, data: node.data, state: await node.state() },
+      name: node.name,
+      url: node.url,
+      data: node.data,
+      state: await node.state(),
     })),
   );
   const { password } = cluster;

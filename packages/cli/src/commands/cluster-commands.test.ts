@@ -10,8 +10,12 @@ const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });
 
 const node = (id: number, online: boolean) => ({
-  ...{ type: 'node', name: `pve${id}`, ip: `10.0.0.${id}`, nodeid: id },
-  ...{ local: id === 1 ? 1 : 0, online: online ? 1 : 0 },
+  type: 'node',
+  name: `pve${id}`,
+  ip: `10.0.0.${id}`,
+  nodeid: id,
+  local: id === 1 ? 1 : 0,
+  online: online ? 1 : 0,
 });
 
 function answer(quorate: number, present: readonly number[], standing: object = { state: 'member' }): void {
@@ -30,8 +34,12 @@ function answer(quorate: number, present: readonly number[], standing: object = 
 
 it('pvecm status prints the fields of the original', () => {
   const members = [1, 2, 3].map((id) => ({
-    ...{ id, name: `pve${id}`, address: `10.0.0.${id}`, votes: 1 },
-    ...{ local: id === 1, online: id !== 3 },
+    id,
+    name: `pve${id}`,
+    address: `10.0.0.${id}`,
+    votes: 1,
+    local: id === 1,
+    online: id !== 3,
   }));
   const cluster: Cluster = { name: 'home', version: 3, quorate: true, members };
   expect(statusText(cluster, new Date(2026, 11, 8, 9, 5, 7)).split('\n')).toEqual([
@@ -165,15 +173,20 @@ it('pvecm add asks for the password unless it has a token', async () => {
   daemon.handle = () => ({ body: { data: null } });
   const add = (...words: string[]) =>
     runTest(['pvecm', 'add', '10.0.0.1', ...words], {
-      ...{ socket: daemon.socket, manifest: () => manifest, askSecret },
+      socket: daemon.socket,
+      manifest: () => manifest,
+      askSecret,
     });
   await add('--link0', '10.0.0.2');
   expect(Object.fromEntries(daemon.received.at(-1)?.params ?? [])).toEqual({
-    ...{ hostname: '10.0.0.1', link0: '10.0.0.2', password: 'typed' },
+    hostname: '10.0.0.1',
+    link0: '10.0.0.2',
+    password: 'typed',
   });
   await add('--join-token');
   expect(Object.fromEntries(daemon.received.at(-1)?.params ?? [])).toEqual({
-    ...{ hostname: '10.0.0.1', 'join-token': 'typed' },
+    hostname: '10.0.0.1',
+    'join-token': 'typed',
   });
   expect(asked).toEqual(["Please enter superuser (root) password for '10.0.0.1': ", 'join-token: ']);
 });
@@ -184,7 +197,8 @@ it('pvecm add shows the fingerprint of an unknown host, and goes on after a yes'
   daemon.handle = () => ({ body: { data: null } });
   const add = (answer: string, isTrusted = false) =>
     runTest(['pvecm', 'add', '10.0.0.1'], {
-      ...{ socket: daemon.socket, manifest: () => manifest },
+      socket: daemon.socket,
+      manifest: () => manifest,
       hostCertificate: async () => ({ fingerprint: 'AB:CD', isTrusted }),
       askLine: async (prompt) => {
         asked.push(prompt);

@@ -53,14 +53,19 @@ async function readCluster(session: Session): Promise<Cluster> {
     members: status
       .filter(({ type }) => type === 'node')
       .map(({ name, ip, nodeid, local, online }) => ({
-        ...{ name: String(name), address: String(ip), id: Number(nodeid), votes: votesOf(name) },
-        ...{ local: Number(local) === 1, online: Number(online) === 1 },
+        name: String(name),
+        address: String(ip),
+        id: Number(nodeid),
+        votes: votesOf(name),
+        local: Number(local) === 1,
+        online: Number(online) === 1,
       }))
       .sort((a, b) => a.id - b.id),
     ...(isRecord(witness)
       ? {
           witness: {
-            ...{ name: String(witness.name), votes: Number(witness.votes) },
+            name: String(witness.name),
+            votes: Number(witness.votes),
             online: Number(witness.online) === 1,
           },
         }

@@ -10,7 +10,11 @@ const asked = () =>
 
 it('shows what would go, guest by guest', async () => {
   const backup = (vmid: number, ctime: number, mark: string) => ({
-    ...{ volid: `local:backup/${vmid}-${ctime}`, type: 'qemu', vmid, ctime, mark },
+    volid: `local:backup/${vmid}-${ctime}`,
+    type: 'qemu',
+    vmid,
+    ctime,
+    mark,
   });
   const data = [backup(200, 1, 'remove'), backup(100, 5, 'keep'), backup(100, 4, 'remove')];
   daemon.handle = () => ({ body: { data } });

@@ -83,7 +83,10 @@ it('says nothing of a confirmation that the page repeats over a new connection',
   const method = methodOf('nodes.firewall.keep');
   const keep = (text: Text) =>
     trail.record(head('PUT', '/api2/json/nodes/pve1/firewall/pending-change'), remote, {
-      ...{ user: 'ann@pve', session: 's', method, params: {} },
+      user: 'ann@pve',
+      session: 's',
+      method,
+      params: {},
       error: new RyokanError('state', text),
     });
   keep(msg('network.oldConnection')`too old`);

@@ -39,8 +39,10 @@ export class Forwarder {
     const node = this.parts.membership.members?.nodes[target];
     if (!node) throw new Error(`${target} is not a node of the cluster`);
     return {
-      ...{ address: node.address, address1: node.address1 },
-      ...{ port: node.port, fingerprint: node.fingerprint },
+      address: node.address,
+      address1: node.address1,
+      port: node.port,
+      fingerprint: node.fingerprint,
       pass: this.parts.passes.issue(target, holder, head.method, head.url),
       connectTimeout: this.parts.isOnline(target) ? connectTimeout : offlineTimeout,
     };
@@ -60,7 +62,10 @@ export class Forwarder {
         ...(head.contentType === undefined ? {} : { 'Content-Type': head.contentType }),
         ...(head.idempotencyKey === undefined ? {} : { 'Idempotency-Key': head.idempotencyKey }),
       },
-      ...{ body, timeout, signal, identity: this.parts.identity },
+      body,
+      timeout,
+      signal,
+      identity: this.parts.identity,
     });
     const contentType = headers['content-type'];
     return { status, reason, body: answer, ...(contentType === undefined ? {} : { contentType }) };

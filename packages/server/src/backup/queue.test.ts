@@ -27,7 +27,9 @@ let db: NodeDb;
 let services: GuestServices;
 const lines: string[] = [];
 const task = {
-  ...{ user: 'test', signal: new AbortController().signal, undo: () => {} },
+  user: 'test',
+  signal: new AbortController().signal,
+  undo: () => {},
   log: (line: unknown) => void lines.push(String(line)),
 } as unknown as TaskContext;
 

@@ -60,7 +60,8 @@ export async function reportMissed(services: Services, job: Section, due: number
 }
 
 const fieldsOf = (node: string, job: string | undefined) => ({
-  ...{ type: 'vzdump', hostname: node },
+  type: 'vzdump',
+  hostname: node,
   ...(job === undefined ? {} : { 'job-id': job }),
 });
 

@@ -146,7 +146,9 @@ async function fillBackup(
 const paceOf = ({ rate, workers }: BackupSettings): ReadPace => ({ limit: new RateLimit(rate), workers });
 
 const readOptions = (services: GuestServices, { guest, settings, restart }: BackupWish): ReadVmOptions => ({
-  ...{ mode: settings.mode, restart, ionice: settings.ionice },
+  mode: settings.mode,
+  restart,
+  ionice: settings.ionice,
   scratch: settings.scratch ?? scratchStorage(services, guest.vmid),
 });
 

@@ -4,7 +4,8 @@ import type { Member, Members } from './members-document.ts';
 
 const node: Member = { id: 1, address: '10.0.0.1', port: 8006, fingerprint: '', publicKey: '' };
 const cluster = (...nodes: Member[]): Members => ({
-  ...{ name: 'home', version: 1 },
+  name: 'home',
+  version: 1,
   nodes: Object.fromEntries(nodes.map((one, index) => [`pve${index}`, one])),
 });
 

@@ -19,7 +19,9 @@ beforeAll(async () => {
   mkdirSync(paths.pki);
   const { authority } = await makeIdentity(paths, 'pve3', ['127.0.0.1']);
   const members = {
-    ...{ name: 'home', version: 2, nodes: {} },
+    name: 'home',
+    version: 2,
+    nodes: {},
     removed: { pve3: { authority: authorityDigest(authority), time: 1 } },
   };
   const { cert, key } = clusterFiles(paths);

@@ -46,10 +46,13 @@ export class JoinClient {
 
   admit(applicant: Applicant, force = false): Promise<Admission> {
     return this.post('admission', {
-      ...{ node: applicant.name, new_node_ip: applicant.address, port: String(applicant.port) },
+      node: applicant.name,
+      new_node_ip: applicant.address,
+      port: String(applicant.port),
       ...(applicant.address1 === undefined ? {} : { 'second-ip': applicant.address1 }),
       ...(applicant.fingerprint === '' ? {} : { fingerprint: applicant.fingerprint }),
-      ...{ authority: applicant.authority, 'public-key': applicant.publicKey },
+      authority: applicant.authority,
+      'public-key': applicant.publicKey,
       ...(applicant.isWitness ? { witness: '1' } : {}),
       ...(force ? { force: '1' } : {}),
     });

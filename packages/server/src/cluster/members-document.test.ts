@@ -14,10 +14,15 @@ describe('the host of a node', () => {
 
 describe('votes', () => {
   const member = (id: number): Member => ({
-    ...{ id, address: `192.0.2.${id}`, port: 8006, fingerprint: '', publicKey: '' },
+    id,
+    address: `192.0.2.${id}`,
+    port: 8006,
+    fingerprint: '',
+    publicKey: '',
   });
   const cluster = (count: number, more: Partial<Members> = {}): Members => ({
-    ...{ name: 'test', version: 1 },
+    name: 'test',
+    version: 1,
     nodes: Object.fromEntries(Array.from({ length: count }, (_, i) => [`pve${i + 1}`, member(i + 1)])),
     ...more,
   });

@@ -193,7 +193,9 @@ export class Membership {
     const addresses = [...addressesOf(self), ...ownAddresses()];
     const identity = await makeIdentity(paths, settings.node, addresses);
     const admission = await ask({
-      ...{ ...self, ...identity, name: settings.node },
+      ...self,
+      ...identity,
+      name: settings.node,
       ...(isWitness ? { isWitness } : {}),
     });
     await storeTrusted(paths, admission.authorities);

@@ -107,7 +107,10 @@ export class RestoredCluster {
         const url = `/api2/json${path}`;
         try {
           const { status, reason } = await askNode(member, {
-            ...{ method: 'POST', url, timeout: patience, body: Buffer.from(body.toString()) },
+            method: 'POST',
+            url,
+            timeout: patience,
+            body: Buffer.from(body.toString()),
             identity: readNodeIdentity(paths.pki),
             headers: {
               [passHeader]: passes.issue(name, { user: 'root@pam', remote: '' }, 'POST', url),

@@ -113,7 +113,10 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   });
   await loadExternalDrivers(join(paths.root, 'drivers'), settings.storageDrivers ?? [], log);
   const storage = createStorageManager({
-    ...{ store, paths, node: settings.node, log },
+    store,
+    paths,
+    node: settings.node,
+    log,
     tellTask: options.tellTask,
   });
   const tasks = options.tasks({ db, clusterLog, undos, paths, settings, log });

@@ -165,7 +165,8 @@ function storageRefresher(
       for (const { config, active, total, used, metadata } of known)
         if (active)
           sampler.storage(config.storage).add(time, {
-            ...{ total, used },
+            total,
+            used,
             ...(metadata === undefined ? {} : { metadata }),
           });
     } catch (error) {

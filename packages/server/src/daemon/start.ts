@@ -136,7 +136,9 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
     log,
   });
   const quorum = new QuorumWatch({
-    ...{ membership: core.services.membership, paths, log },
+    membership: core.services.membership,
+    paths,
+    log,
     missing: () => peers.offline(),
   });
   const ha = createHighAvailability(core.services, {
@@ -179,7 +181,10 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   await sweepSpool(core, paths.spool);
   await sweepDataFolder(core, services);
   const forwarder = new Forwarder({
-    ...{ membership: services.membership, passes, node: settings.node, identity: certificate },
+    membership: services.membership,
+    passes,
+    node: settings.node,
+    identity: certificate,
     isOnline: (node) => peers.isOnline(node),
   });
   const servers = await openDoors(core, services, passes, forwarder);
@@ -209,7 +214,9 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   const outbox = new Outbox(store, paths.root, log);
   const hideConfigFiles = showConfigFiles({
     program: join(here, 'config-files.js'),
-    ...{ data: paths.root, folder: settings.configFolder, log },
+    data: paths.root,
+    folder: settings.configFolder,
+    log,
   });
   const stopTidying = tidyUnpacked(paths.run);
   scheduler.open();

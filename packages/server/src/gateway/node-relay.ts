@@ -143,7 +143,11 @@ export class NodeRelay {
       if (typeof value === 'string') headers[name] = value;
     }
     return openRequest({
-      ...{ host: to.address, port: to.port, method: request.method, path: request.url, headers },
+      host: to.address,
+      port: to.port,
+      method: request.method,
+      path: request.url,
+      headers,
       agent: again ? this.agent(to) : this.newAgent(to, false),
     });
   }

@@ -107,11 +107,9 @@ test('a rescan adds the disks of the guest, and those of an earlier one only for
   const make = () => storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
   const lines: string[] = [];
   const task = {
-    ...{
-      user: 'b@pve',
-      signal: new AbortController().signal,
-      log: (line: AnyText) => void lines.push(String(line)),
-    },
+    user: 'b@pve',
+    signal: new AbortController().signal,
+    log: (line: AnyText) => void lines.push(String(line)),
     warn: (line: AnyText) => void lines.push(String(line)),
   } as unknown as TaskContext;
   try {

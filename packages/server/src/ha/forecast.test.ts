@@ -25,7 +25,9 @@ function present(documents: Documents, obstacle: Present['obstacle'] = () => und
       ),
     },
     nodes: names.map((name) => ({ name, online: true })),
-    ...{ managerStatus: undefined, agents: {}, obstacle },
+    managerStatus: undefined,
+    agents: {},
+    obstacle,
     isQuorum: (nodes) => nodes.length >= 2,
   };
 }

@@ -48,11 +48,18 @@ export async function forecast(present: Present, failing: string): Promise<Forec
   const names = present.nodes.map(({ name }) => name);
   const simulation = new Simulation({
     documents: {
-      ...{ configuration, load, agents, commands: [], epochs: {} },
+      configuration,
+      load,
+      agents,
+      commands: [],
+      epochs: {},
       ...(managerStatus ? { managerStatus } : {}),
     },
-    ...{ nodes: names, timing: timings.ryokan, log: () => {} },
-    ...{ isQuorum: present.isQuorum, obstacle: present.obstacle },
+    nodes: names,
+    timing: timings.ryokan,
+    log: () => {},
+    isQuorum: present.isQuorum,
+    obstacle: present.obstacle,
   });
   const { world } = simulation;
   for (const { name, online } of present.nodes) if (online) simulation.power(name, true);

@@ -83,8 +83,10 @@ function loadOf(resources: ResourceTable): Load {
     if ((row.type !== 'qemu' && row.type !== 'lxc') || row.node === undefined) return [];
     const sid = `${row.type === 'qemu' ? 'vm' : 'ct'}:${row.vmid}`;
     const guest = {
-      ...{ node: row.node, running: row.status === 'running' },
-      ...{ size: amount(row.maxcpu, row.maxmem), ...used(row) },
+      node: row.node,
+      running: row.status === 'running',
+      size: amount(row.maxcpu, row.maxmem),
+      ...used(row),
     };
     return [[sid, guest] as const];
   });

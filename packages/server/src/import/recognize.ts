@@ -34,8 +34,17 @@ export function recogniseMachine(machine: OvfMachine): RecognisedMachine {
 
 /** Letters that Unicode does not take apart into a Latin one and an accent. */
 const ligatures: Readonly<Record<string, string>> = {
-  ...{ ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', đ: 'd', ł: 'l' },
-  ...{ Æ: 'Ae', Œ: 'Oe', Ø: 'O', Đ: 'D', Ł: 'L' },
+  ß: 'ss',
+  æ: 'ae',
+  œ: 'oe',
+  ø: 'o',
+  đ: 'd',
+  ł: 'l',
+  Æ: 'Ae',
+  Œ: 'Oe',
+  Ø: 'O',
+  Đ: 'D',
+  Ł: 'L',
 };
 
 /** A host name out of any text; the notes as they are, at most 8 KiB. */

@@ -45,8 +45,15 @@ export function copyFirst(
   while (taken.has(`${vmid}-${number}`)) number++;
   const id = `${vmid}-${number}`;
   const job: ReplicationJob = {
-    ...{ id, vmid, target, source: settings.node, schedule: '*/15', rate: undefined },
-    ...{ isDisabled: true, removal: 'full', comment: undefined },
+    id,
+    vmid,
+    target,
+    source: settings.node,
+    schedule: '*/15',
+    rate: undefined,
+    isDisabled: true,
+    removal: 'full',
+    comment: undefined,
   };
   const lines = Object.entries({ target, source: settings.node, disable: '1', remove_job: 'full' });
   return {

@@ -12,8 +12,12 @@ import { type NotificationEvent, targetsOf } from './match.ts';
 import { notify, Outbox } from './outbox.ts';
 
 const event = (changes: Partial<NotificationEvent> = {}): NotificationEvent => ({
-  ...{ severity: 'error', time: new Date(2026, 0, 5, 10).getTime(), subject: 'Backup failed', text: 'why\n' },
-  ...{ fields: { type: 'vzdump', hostname: 'one' }, ...changes },
+  severity: 'error',
+  time: new Date(2026, 0, 5, 10).getTime(),
+  subject: 'Backup failed',
+  text: 'why\n',
+  fields: { type: 'vzdump', hostname: 'one' },
+  ...changes,
 });
 const section = (type: string, id: string, ...lines: [string, string][]): Section => ({ type, id, lines });
 
@@ -108,8 +112,12 @@ test('an email waits for a mail server that is away, and has its login', async (
   const { port } = first;
   await new Promise((resolve) => first.server.close(resolve));
   const values = {
-    ...{ server: '127.0.0.1', port: String(port), mode: 'insecure', username: 'ryokan' },
-    ...{ 'from-address': 'node@example.com', mailto: 'it@example.com' },
+    server: '127.0.0.1',
+    port: String(port),
+    mode: 'insecure',
+    username: 'ryokan',
+    'from-address': 'node@example.com',
+    mailto: 'it@example.com',
   };
   const target = section('smtp', 'office', ...Object.entries(values));
   await writeSection(store, target, 'test', () => target);

@@ -31,9 +31,14 @@ export async function sendEvent(
   const name = sectionValue(target, 'author') ?? `Ryokan - ${hostname()}`;
   const address = sectionValue(target, 'from-address') ?? `root@${hostname()}`;
   const mail = {
-    ...{ from: { name, address }, to, subject: event.subject, text: event.text, date: new Date(event.time) },
+    from: { name, address },
+    to,
+    subject: event.subject,
+    text: event.text,
+    date: new Date(event.time),
     // What an event says is text, and names no file or page to be sent along.
-    ...{ disableFileAccess: true, disableUrlAccess: true },
+    disableFileAccess: true,
+    disableUrlAccess: true,
     headers: { 'Auto-Submitted': 'auto-generated' },
   };
   const transport = await transportOf(store, target);
@@ -64,7 +69,9 @@ async function transportOf(store: ConfigStore, target: Section) {
     requireTLS: mode === 'starttls',
     ignoreTLS: mode === 'insecure',
     ...(user === undefined ? {} : { auth: { user, pass: passwordOf(store, target) ?? '' } }),
-    ...{ connectionTimeout: patience, greetingTimeout: patience, socketTimeout: patience },
+    connectionTimeout: patience,
+    greetingTimeout: patience,
+    socketTimeout: patience,
   });
 }
 

@@ -78,7 +78,11 @@ function jobOf(section: Section, vmid: number, target: string): ReplicationJob {
   const rate = Number(value('rate'));
   const removal = value('remove_job');
   return {
-    ...{ id: section.id, vmid, target, source: value('source'), comment: value('comment') },
+    id: section.id,
+    vmid,
+    target,
+    source: value('source'),
+    comment: value('comment'),
     schedule: value('schedule') ?? defaultSchedule,
     rate: rate > 0 ? rate : undefined,
     isDisabled: isOn('disable'),

@@ -43,7 +43,9 @@ export async function runReplication(services: GuestServices, id: string, task: 
   const begin = Date.now();
   const { upid } = task;
   const facts = () => ({
-    ...{ lastTry: Math.floor(begin / 1000), duration: (Date.now() - begin) / 1000, upid },
+    lastTry: Math.floor(begin / 1000),
+    duration: (Date.now() - begin) / 1000,
+    upid,
     ...(previous.formerNode === undefined ? {} : { formerNode: previous.formerNode }),
   });
   try {

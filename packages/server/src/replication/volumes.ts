@@ -22,13 +22,15 @@ interface Candidate {
 
 const disksOfVm = (properties: ConfigProperties): Candidate[] =>
   [...disksOf(properties), ...cloudInitDrives(properties)].map(({ key, volid }) => ({
-    ...{ key, volid },
+    key,
+    volid,
     isWanted: parseDrive(key, properties[key] ?? '').replicate !== false,
   }));
 
 const treesOfContainer = (properties: ConfigProperties): Candidate[] =>
   containerVolumes(properties).map(({ key, value }) => ({
-    ...{ key, volid: value.volume },
+    key,
+    volid: value.volume,
     isWanted: value.replicate !== false,
   }));
 

@@ -123,7 +123,10 @@ export class Peers {
   private add(node: string): Peer {
     const peer: Peer = {
       end: new AbortController(),
-      ...{ heard: Date.now(), state: 'new', reason: 'silent', tasks: new Map() },
+      heard: Date.now(),
+      state: 'new',
+      reason: 'silent',
+      tasks: new Map(),
     };
     this.peers.set(node, peer);
     this.follow(node, peer).catch((error: unknown) => recordUnexpected(error, `the stream of ${node}`));

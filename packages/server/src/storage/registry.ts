@@ -41,8 +41,12 @@ export type StorageTypes = Readonly<Record<string, StorageType>>;
 type Facts = Omit<StorageTypeFacts, 'title'>;
 
 const withFacts = (facts: Facts, create: DriverFactory): StorageType => ({
-  ...{ create, required: facts.required, fixed: facts.required.filter(isFixedOption) },
-  ...{ options: storageOptionsOf(facts), content: facts.content, defaultContent: facts.defaultContent },
+  create,
+  required: facts.required,
+  fixed: facts.required.filter(isFixedOption),
+  options: storageOptionsOf(facts),
+  content: facts.content,
+  defaultContent: facts.defaultContent,
 });
 
 /** A type with the facts that the API has of it. */

@@ -72,8 +72,11 @@ it('waits for a storage that hangs once, and not for the next answers', async ()
   const create: DriverFactory = (config) =>
     Object.assign(createMemoryDriver(config), config.storage === 'one' ? { status } : {});
   manager = createStorageManager({
-    ...{ store, node: 'pve1', paths: { root: '/nowhere', storage: '/nowhere/storage' } },
-    ...{ log: createLogger('test', 'silent'), types: { memory: { ...types.memory, create } } },
+    store,
+    node: 'pve1',
+    paths: { root: '/nowhere', storage: '/nowhere/storage' },
+    log: createLogger('test', 'silent'),
+    types: { memory: { ...types.memory, create } },
   } as StorageManagerOptions);
   const first = manager.summary('one');
   await asked(1);
@@ -100,8 +103,11 @@ it('lets a task wait for space, and tells it so once', async () => {
       blockSource: () => ({ driver: 'host_device', filename: '/dev/pool/disk' }),
     });
   manager = createStorageManager({
-    ...{ store, node: 'pve1', paths: { root: '/nowhere', storage: '/nowhere/storage' } },
-    ...{ log: createLogger('test', 'silent'), types: { memory: { ...types.memory, create } } },
+    store,
+    node: 'pve1',
+    paths: { root: '/nowhere', storage: '/nowhere/storage' },
+    log: createLogger('test', 'silent'),
+    types: { memory: { ...types.memory, create } },
     tellTask: (line) => void told.push(String(line)),
   } as StorageManagerOptions);
   const volid = await manager.allocate('one', { vmid: 100, format: 'raw', size: MiB });

@@ -40,7 +40,10 @@ afterEach(() => {
 async function logOf(work: (task: TaskContext) => void) {
   const told: ToDaemon[] = [];
   await runTask({ upid, method: 'qemu.start', params: {}, user: 'root@pam' }, async (task) => work(task), {
-    ...{ db, logFolder: folder, undos: new UndoTable(), signal: new AbortController().signal },
+    db,
+    logFolder: folder,
+    undos: new UndoTable(),
+    signal: new AbortController().signal,
     tell: (message) => told.push(message),
   });
   const { lines } = await readLines(taskLogPath(folder, upid), 0, 0);

@@ -74,7 +74,9 @@ function volumesIn(file: GuestConfigFile): LocalVolume[] {
             ? 'unused'
             : 'disk';
       found.set(drive.file, {
-        ...{ key, volid: drive.file, kind },
+        key,
+        volid: drive.file,
+        kind,
         inSnapshot: qemuKind.inSnapshot(file, drive.file),
       });
     }

@@ -12,7 +12,8 @@ const Names = Type.Optional(Type.Array(Type.String()));
 
 export const MoveObstacles = {
   ...MoveRules,
-  ...{ unavailable_storages: Names, unavailable_bridges: Names },
+  unavailable_storages: Names,
+  unavailable_bridges: Names,
   'unavailable-resources': Type.Optional(
     Type.Array(
       Type.String({ description: 'Device whose mapping the node does not have, such as hostpci0.' }),

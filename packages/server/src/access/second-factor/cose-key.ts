@@ -16,8 +16,16 @@ type CoseMap = Map<number, number | Bytes>;
 type Fields = Readonly<Record<string, unknown>>;
 
 const algorithms: Readonly<Record<string, number>> = {
-  ...{ ES256: -7, EDDSA: -8, ES384: -35, ES512: -36, PS256: -37, PS384: -38, PS512: -39 },
-  ...{ RS256: -257, RS384: -258, RS512: -259 },
+  ES256: -7,
+  EDDSA: -8,
+  ES384: -35,
+  ES512: -36,
+  PS256: -37,
+  PS384: -38,
+  PS512: -39,
+  RS256: -257,
+  RS384: -258,
+  RS512: -259,
 };
 const curves: Readonly<Record<string, number>> = {
   SECP256R1: 1,

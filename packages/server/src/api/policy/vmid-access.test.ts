@@ -6,8 +6,13 @@ import type { StorageManager, Volume } from '../../storage/manager.ts';
 import { demandVmidFree } from './vmid-access.ts';
 
 const volume: Volume = {
-  ...{ volid: 'local:100/vm-100-disk-7.raw', name: '100/vm-100-disk-7.raw', vmid: 100 },
-  ...{ content: 'images', format: 'raw', size: 1, used: 0 },
+  volid: 'local:100/vm-100-disk-7.raw',
+  name: '100/vm-100-disk-7.raw',
+  vmid: 100,
+  content: 'images',
+  format: 'raw',
+  size: 1,
+  used: 0,
 };
 /** VMID 100 has a disk and no guest; another storage does not answer. */
 const storage = {

@@ -5,14 +5,28 @@ const common = { hookscript: 'local:snippets/hook.sh', onboot: '1', protection: 
 
 test('a temporary VM gets restored disks and ISO images, but no resources of the node', () => {
   const allowed = {
-    ...{ memory: '512', bios: 'ovmf', scsi0: 'local:100/vm-100-disk-0.raw' },
-    ...{ ide0: 'local:100/vm-100-cloudinit.qcow2,media=cdrom', ide2: 'local:iso/a.iso,media=cdrom' },
+    memory: '512',
+    bios: 'ovmf',
+    scsi0: 'local:100/vm-100-disk-0.raw',
+    ide0: 'local:100/vm-100-cloudinit.qcow2,media=cdrom',
+    ide2: 'local:iso/a.iso,media=cdrom',
   };
   const original = {
-    ...{ ...common, ...allowed, args: '-drive file=/srv/live.raw', net0: 'virtio,bridge=vmbr0' },
-    ...{ scsi1: '/dev/sdb,backup=0', scsi2: 'local:100/vm-100-disk-1.raw,backup=0', sata0: '/srv/live.raw' },
-    ...{ ide1: 'cdrom,media=cdrom', serial0: '/dev/ttyS0', parallel0: '/dev/parport0', usb0: 'host=1-1' },
-    ...{ hostpci0: '01:00.0', virtiofs0: 'share', ivshmem: 'size=1', unused0: 'local:100/vm-100-disk-2.raw' },
+    ...common,
+    ...allowed,
+    args: '-drive file=/srv/live.raw',
+    net0: 'virtio,bridge=vmbr0',
+    scsi1: '/dev/sdb,backup=0',
+    scsi2: 'local:100/vm-100-disk-1.raw,backup=0',
+    sata0: '/srv/live.raw',
+    ide1: 'cdrom,media=cdrom',
+    serial0: '/dev/ttyS0',
+    parallel0: '/dev/parport0',
+    usb0: 'host=1-1',
+    hostpci0: '01:00.0',
+    virtiofs0: 'share',
+    ivshmem: 'size=1',
+    unused0: 'local:100/vm-100-disk-2.raw',
   };
   expect(isolatedVmConfig(original, ['scsi0'])).toEqual({
     ...allowed,
@@ -23,12 +37,19 @@ test('a temporary VM gets restored disks and ISO images, but no resources of the
 
 test('a temporary container gets storage volumes, but no bind mounts, devices or raw LXC options', () => {
   const allowed = {
-    ...{ memory: '64', unprivileged: '1', rootfs: 'local:100/vm-100-disk-0.raw' },
+    memory: '64',
+    unprivileged: '1',
+    rootfs: 'local:100/vm-100-disk-0.raw',
     mp0: 'local:100/vm-100-disk-1.raw,mp=/data,backup=1',
   };
   const original = {
-    ...{ ...common, ...allowed, mp1: '/srv/live,mp=/live', mp2: '/dev/sdb,mp=/disk', dev0: '/dev/ttyUSB0' },
-    ...{ net0: 'name=eth0,bridge=vmbr0', lxc: 'lxc.mount.entry: /srv/live live none bind 0 0' },
+    ...common,
+    ...allowed,
+    mp1: '/srv/live,mp=/live',
+    mp2: '/dev/sdb,mp=/disk',
+    dev0: '/dev/ttyUSB0',
+    net0: 'name=eth0,bridge=vmbr0',
+    lxc: 'lxc.mount.entry: /srv/live live none bind 0 0',
   };
   expect(isolatedContainerConfig(original)).toEqual(allowed);
 });

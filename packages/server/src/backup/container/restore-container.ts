@@ -84,7 +84,11 @@ export async function restoreContainer(
     services,
     vmid,
     {
-      ...{ change, restores: true, storage, pace, ignoresErrors },
+      change,
+      restores: true,
+      storage,
+      pace,
+      ignoresErrors,
       ...(typeof source === 'string'
         ? { archive: source }
         : { archive: source.name, content: storedFiles(source) }),

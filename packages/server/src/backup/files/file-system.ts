@@ -99,7 +99,9 @@ export function parseListing(text: string): Listed[] {
     const time = Date.parse(`${values.get('Modified')?.slice(0, 19).replace(' ', 'T')}Z`);
     return [
       {
-        ...{ path, type, size: Number(values.get('Size') || 0) },
+        path,
+        type,
+        size: Number(values.get('Size') || 0),
         ...(Number.isNaN(time) ? {} : { time: Math.floor(time / 1000) }),
       },
     ];

@@ -47,8 +47,14 @@ function taskOf(
 ): TaskContext {
   const nothing = () => {};
   return {
-    ...{ upid: '', user: 'root@pam', signal, log: nothing, warn: nothing },
-    ...{ progress, keep: nothing, takeBack: async () => {} },
+    upid: '',
+    user: 'root@pam',
+    signal,
+    log: nothing,
+    warn: nothing,
+    progress,
+    keep: nothing,
+    takeBack: async () => {},
     undo: (_name, { path }) => void undone.push(path),
   };
 }

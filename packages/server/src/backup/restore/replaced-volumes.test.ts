@@ -22,7 +22,10 @@ test('a restore replaces only the attached VM disks that the backup contains', (
   const state = 'local:100/vm-100-state-old.raw';
   const before = {
     ...newConfigFile({
-      ...{ scsi0: disk(0), scsi1: `${disk(1)},backup=0`, scsi2: disk(2), unused0: disk(3) },
+      scsi0: disk(0),
+      scsi1: `${disk(1)},backup=0`,
+      scsi2: disk(2),
+      unused0: disk(3),
       scsi3: 'local:101/vm-101-disk-0.raw',
     }),
     pending: { properties: { scsi0: disk(4) }, delete: {} },
@@ -47,8 +50,11 @@ test('a restore preserves mount points that are excluded, new or mounted at anot
     mp1: `${disk(8)},mp=/b,backup=1`,
   };
   const before = newConfigFile({
-    ...{ ...backedUp, mp1: `${disk(2)},mp=/other,backup=1` },
-    ...{ mp2: `${disk(3)},mp=/excluded`, mp3: `${disk(4)},mp=/new,backup=1`, mp4: '/srv,mp=/bind' },
+    ...backedUp,
+    mp1: `${disk(2)},mp=/other,backup=1`,
+    mp2: `${disk(3)},mp=/excluded`,
+    mp3: `${disk(4)},mp=/new,backup=1`,
+    mp4: '/srv,mp=/bind',
   });
   expect(classify(lxcKind, before, backedUp)).toEqual({
     replaced: [0, 1].map(disk),

@@ -159,7 +159,9 @@ async function makeDisk(
   const format: VolumeFormat =
     disk.key === 'tpmstate0' && !layOver ? 'raw' : (known ?? capabilities.imageFormats[0] ?? 'raw');
   const volid = await services.storage.allocate(storage, {
-    ...{ vmid, format, size },
+    vmid,
+    format,
+    size,
     onStaged: (path) => task.undo(stagedFileUndo, { path }),
     onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
   });

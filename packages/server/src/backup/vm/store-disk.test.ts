@@ -28,7 +28,8 @@ const limit = new RateLimit(undefined);
 test.each([1, 3])('%i workers read so many parts at the same time', async (workers) => {
   let [now, most] = [0, 0];
   const disk = {
-    ...{ size, extents: extentsOf(0, 1, 2, 3) },
+    size,
+    extents: extentsOf(0, 1, 2, 3),
     async read(_offset: number, target: Buffer) {
       now += target.length;
       most = Math.max(most, now);
@@ -53,7 +54,8 @@ test('has what was there at the moment, and is read again only where the guest h
     await writeFile(path, filled(1, 9, 9, 4));
     const again: number[] = [];
     const disk = {
-      ...{ size, extents: extentsOf(0, 1, 3) },
+      size,
+      extents: extentsOf(0, 1, 3),
       async read(offset: number, target: Buffer) {
         again.push(offset / chunkSize);
         moment.copy(target, 0, offset, offset + target.length);

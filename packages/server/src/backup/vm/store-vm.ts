@@ -54,7 +54,9 @@ export async function storeVm(
       const stored = await storeDisk(client, target, {
         ...(base ? { base } : {}),
         ...(direct ? { direct } : {}),
-        ...{ ...pace, signal: task.signal, onBytes },
+        ...pace,
+        signal: task.signal,
+        onBytes,
       });
       await target.finish(stored.index);
       const { read, written } = stored;

@@ -7,10 +7,19 @@ const mebibyte = 1024 ** 2;
 /** `n` is both the number in its name and its ID; node 1 leads. */
 function member(n: number, state: Partial<MemberState> = {}): MemberHealth {
   return {
-    ...{ name: `pve${n}`, url: `https://10.0.0.${n}:2379` },
+    name: `pve${n}`,
+    url: `https://10.0.0.${n}:2379`,
     state: {
-      ...{ id: String(n), version: '3.4.23', leader: '1', isLearner: false, applied: 5000, alarms: [] },
-      ...{ size: 10 * mebibyte, used: 5 * mebibyte, quota: 2048 * mebibyte, roundTrip: 1 },
+      id: String(n),
+      version: '3.4.23',
+      leader: '1',
+      isLearner: false,
+      applied: 5000,
+      alarms: [],
+      size: 10 * mebibyte,
+      used: 5 * mebibyte,
+      quota: 2048 * mebibyte,
+      roundTrip: 1,
       ...state,
     },
   };
@@ -49,7 +58,11 @@ test('a full database comes before everything else', () => {
 
 test('members are those of cluster.json, and others that the store knows', () => {
   const node = (id: number) => ({
-    ...{ id, address: `10.0.0.${id}`, port: 8006, fingerprint: '', publicKey: '' },
+    id,
+    address: `10.0.0.${id}`,
+    port: 8006,
+    fingerprint: '',
+    publicKey: '',
   });
   const members = { name: 'home', version: 1, nodes: { pve1: node(1), pve2: node(2), pve3: node(3) } };
   const endpoints = ['https://10.0.0.2:2379', 'https://10.0.0.9:2379'];

@@ -107,7 +107,9 @@ export class EtcdProcess {
     const log = openSync(join(this.paths.log, 'etcd.log'), 'a', 0o640);
     try {
       const child = spawn('etcd', args, {
-        ...{ detached: true, cwd: '/', stdio: ['ignore', log, log] },
+        detached: true,
+        cwd: '/',
+        stdio: ['ignore', log, log],
         env: { PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' },
       });
       child.on('error', () => {});

@@ -35,8 +35,12 @@ export interface ClusterFiles {
 export function clusterFiles(paths: DataPaths): ClusterFiles {
   const at = (name: string) => join(paths.pki, 'cluster', name);
   return {
-    ...{ ca: at('ca.pem'), cert: at('node.pem'), key: at('node.key') },
-    ...{ authority: at('authority.pem'), authorityKey: at('authority.key'), next: at('next.pem') },
+    ca: at('ca.pem'),
+    cert: at('node.pem'),
+    key: at('node.key'),
+    authority: at('authority.pem'),
+    authorityKey: at('authority.key'),
+    next: at('next.pem'),
   };
 }
 

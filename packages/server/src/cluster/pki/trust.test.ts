@@ -21,7 +21,12 @@ const [one, two] = [pathsOf('one'), pathsOf('two')];
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 const member = (id: number, authority: string) => ({
-  ...{ id, address: `192.0.2.${id}`, port: 8006, fingerprint: '', publicKey: '', authority },
+  id,
+  address: `192.0.2.${id}`,
+  port: 8006,
+  fingerprint: '',
+  publicKey: '',
+  authority,
 });
 
 describe('who trusts whom', () => {

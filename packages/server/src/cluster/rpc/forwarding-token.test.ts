@@ -24,7 +24,8 @@ writeFileSync(clusterFiles(paths).key, privateKey);
 const member = { id: 1, address: '10.0.0.1', port: 8006, fingerprint: 'AA:BB', publicKey };
 const older = { ...member, id: 2 };
 const text = membersText({
-  ...{ name: 'c', version: 1 },
+  name: 'c',
+  version: 1,
   nodes: { one: { ...member, features: ownFeatures }, older },
 });
 const store = { get: (path: string) => ({ path, text, revision: 1 }) };
@@ -34,7 +35,11 @@ const two = new Passes(store, paths, 'two');
 const holder = { user: 'ann@pve', session: 'abc', remote: '192.0.2.7' };
 const url = '/api2/json/nodes/two/status';
 const shown = (pass: string, more: Partial<ShownPass> = {}): ShownPass => ({
-  ...{ pass, method: 'GET', url, certificate: 'AA:BB', upload: undefined },
+  pass,
+  method: 'GET',
+  url,
+  certificate: 'AA:BB',
+  upload: undefined,
   ...more,
 });
 

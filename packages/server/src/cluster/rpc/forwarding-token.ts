@@ -71,8 +71,15 @@ export class Passes {
   issue(target: string, holder: PassHolder, method: string, url: string): string {
     const nonce = randomBytes(12).toString('base64url');
     const claim: Claim = {
-      ...{ node: this.node, target, user: holder.user, session: holder.session, remote: holder.remote },
-      ...{ method, url: named(url), nonce, time: Date.now() },
+      node: this.node,
+      target,
+      user: holder.user,
+      session: holder.session,
+      remote: holder.remote,
+      method,
+      url: named(url),
+      nonce,
+      time: Date.now(),
     };
     const text = Buffer.from(JSON.stringify(claim)).toString('base64url');
     const key = this.keys.get(readFileSync(clusterFiles(this.paths).key, 'utf8'), createPrivateKey);

@@ -13,7 +13,10 @@ export async function callOwnNode<T>(
   signal: AbortSignal,
 ): Promise<T> {
   const sent = request({
-    ...{ socketPath: paths.daemonSocket, method, path: `/api2/json${path}`, signal },
+    socketPath: paths.daemonSocket,
+    method,
+    path: `/api2/json${path}`,
+    signal,
     headers: params ? { 'Content-Type': 'application/json' } : {},
   });
   sent.end(params && JSON.stringify(params));

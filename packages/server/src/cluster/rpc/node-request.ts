@@ -38,7 +38,10 @@ export function askNode(node: NodeAddress, options: NodeRequest): Promise<NodeAn
   return new Promise((resolve, reject) => {
     const { method, url, headers = {}, body, timeout, signal, identity } = options;
     const sent = request({
-      ...{ host: node.address, port: node.port, method, path: url },
+      host: node.address,
+      port: node.port,
+      method,
+      path: url,
       headers: { ...headers, ...(body?.length ? { 'Content-Length': body.length } : {}) },
       agent:
         options.agent ?? new NodeAgent(node, { identity, connectTimeout: Math.min(connectTimeout, timeout) }),

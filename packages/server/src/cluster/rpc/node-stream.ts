@@ -27,7 +27,11 @@ export function readNodeStream(
 ): Promise<never> {
   return new Promise((_resolve, reject) => {
     const sent = request({
-      ...{ host: node.address, port: node.port, path: url, headers, signal },
+      host: node.address,
+      port: node.port,
+      path: url,
+      headers,
+      signal,
       agent: new NodeAgent(node, { identity, connectTimeout: Math.min(connectTimeout, silence) }),
     });
     const lost = () => sent.destroy(new Error(`no answer for ${silence / 1000} s`));

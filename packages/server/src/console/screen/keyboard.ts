@@ -18,39 +18,74 @@ const control = 4;
 
 /** Keys whose sequence ends with a letter. */
 const letterKeys: Readonly<Record<number, string>> = {
-  ...{ 65362: 'A', 65364: 'B', 65363: 'C', 65361: 'D', 65360: 'H', 65367: 'F' },
+  65362: 'A',
+  65364: 'B',
+  65363: 'C',
+  65361: 'D',
+  65360: 'H',
+  65367: 'F',
   // The keypad without Num Lock, its middle key included.
-  ...{ 65431: 'A', 65433: 'B', 65432: 'C', 65430: 'D', 65429: 'H', 65436: 'F', 65437: 'E' },
+  65431: 'A',
+  65433: 'B',
+  65432: 'C',
+  65430: 'D',
+  65429: 'H',
+  65436: 'F',
+  65437: 'E',
 };
 /** F1 to F4; as letter keys, but never sent as cursor keys are. */
 const firstFunctionKeys: Readonly<Record<number, string>> = {
-  ...{ 65470: 'P', 65471: 'Q', 65472: 'R', 65473: 'S' },
-  ...{ 65425: 'P', 65426: 'Q', 65427: 'R', 65428: 'S' },
+  65470: 'P',
+  65471: 'Q',
+  65472: 'R',
+  65473: 'S',
+  65425: 'P',
+  65426: 'Q',
+  65427: 'R',
+  65428: 'S',
 };
 /** Keys whose sequence has a number and ends with a tilde. */
 const numberKeys: Readonly<Record<number, number>> = {
-  ...{ [keysym.insert]: 2, 65535: 3, [keysym.pageUp]: 5, [keysym.pageDown]: 6 },
-  ...{ 65438: 2, 65439: 3, 65434: 5, 65435: 6 },
+  [keysym.insert]: 2,
+  65535: 3,
+  [keysym.pageUp]: 5,
+  [keysym.pageDown]: 6,
+  65438: 2,
+  65439: 3,
+  65434: 5,
+  65435: 6,
   // F5 to F20.
-  ...{ 65474: 15, 65475: 17, 65476: 18, 65477: 19, 65478: 20, 65479: 21, 65480: 23, 65481: 24 },
-  ...{ 65482: 25, 65483: 26, 65484: 28, 65485: 29, 65486: 31, 65487: 32, 65488: 33, 65489: 34 },
+  65474: 15,
+  65475: 17,
+  65476: 18,
+  65477: 19,
+  65478: 20,
+  65479: 21,
+  65480: 23,
+  65481: 24,
+  65482: 25,
+  65483: 26,
+  65484: 28,
+  65485: 29,
+  65486: 31,
+  65487: 32,
+  65488: 33,
+  65489: 34,
 };
 const keypadEnter = 0xff8d;
 
 /** Sent with Control held, besides letters and what stands with them in ASCII (`@` to `_`). */
 const controlCharacters: Readonly<Record<string, number>> = {
-  ...{
-    ' ': 0,
-    '2': 0,
-    '3': 0x1b,
-    '4': 0x1c,
-    '5': 0x1d,
-    '6': 0x1e,
-    '7': 0x1f,
-    '8': 0x7f,
-    '/': 0x1f,
-    '?': 0x7f,
-  },
+  ' ': 0,
+  '2': 0,
+  '3': 0x1b,
+  '4': 0x1c,
+  '5': 0x1d,
+  '6': 0x1e,
+  '7': 0x1f,
+  '8': 0x7f,
+  '/': 0x1f,
+  '?': 0x7f,
 };
 
 export class Keyboard {

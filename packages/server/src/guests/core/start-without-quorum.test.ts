@@ -29,7 +29,10 @@ beforeEach(async () => {
   const log = createLogger('test', 'silent');
   services = {
     settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
-    ...{ paths, store, log, locks: { with: (_name, work) => work(), holder: () => undefined } },
+    paths,
+    store,
+    log,
+    locks: { with: (_name, work) => work(), holder: () => undefined },
     storage: createStorageManager({ store, paths, node: 'pve1', log }),
   };
   const shared = `dir: common\n\tpath ${folder}/common\n\tcontent images\n\tshared 1\n`;

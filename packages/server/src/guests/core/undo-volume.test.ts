@@ -110,9 +110,15 @@ test.each(['regains its quorum', 'leaves the cluster'])(
     db.addUndo(row.upid, { name: 'copy.settle', args: { vmid: 100, volid } });
     cluster.catchUp = () => Promise.reject(new RyokanError('unavailable', 'no quorum'));
     const manager = new TaskManager({
-      ...{ node: 'here', db, undos, log: services.log, workerCommand: ['/bin/false'] },
-      ...{ logFolder: join(folder, 'tasks'), socket: join(folder, 'worker.sock') },
-      ...{ onTask: vi.fn(), onLog: vi.fn() },
+      node: 'here',
+      db,
+      undos,
+      log: services.log,
+      workerCommand: ['/bin/false'],
+      logFolder: join(folder, 'tasks'),
+      socket: join(folder, 'worker.sock'),
+      onTask: vi.fn(),
+      onLog: vi.fn(),
     });
     try {
       await manager.open();

@@ -97,7 +97,9 @@ export function startDhcpClient(
   const options = config.hostname === undefined ? [] : ['-x', `hostname:${config.hostname}`];
   const client = [busybox, 'udhcpc', '-f', '-i', name, '-s', script, '-T', '2', '-A', '5', ...options];
   const child = spawn('nsenter', ['--target', String(init.pid), '--net', ...client], {
-    ...{ detached: true, cwd: '/', stdio: 'ignore' },
+    detached: true,
+    cwd: '/',
+    stdio: 'ignore',
     env: {
       PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
       RYOKAN_SETNS: String(systemCalls().setns),

@@ -35,7 +35,9 @@ async function start(pidFile: string): Promise<boolean> {
   if (isMounted()) await run('umount', ['--lazy', lxcfsRoot]);
   mkdirSync(lxcfsRoot, { recursive: true });
   const child = spawn(program, ['--pidfile', pidFile, lxcfsRoot], {
-    ...{ detached: true, cwd: '/', stdio: 'ignore' },
+    detached: true,
+    cwd: '/',
+    stdio: 'ignore',
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' },
   });
   child.on('error', () => {});

@@ -29,7 +29,9 @@ export async function randomRun(seed: number): Promise<void> {
   const documents = randomDocuments(random, nodes);
   let isTroubled = true;
   const simulation = new Simulation({
-    ...{ documents, nodes, timing },
+    documents,
+    nodes,
+    timing,
     log: (line) => log.push(textOfLine(line)),
     faults: {
       fails: () => isTroubled && random.chance(0.04),
@@ -199,11 +201,16 @@ function randomDocuments(random: Random, nodes: readonly string[]): Documents {
         mode: random.pick(['basic', 'static', 'dynamic']),
         rebalanceOnStart: random.chance(0.3),
         autoRebalance: random.chance(0.3),
-        ...{ threshold: 0.3, holdDuration: 3, margin: 0.1, method: random.pick(['bruteforce', 'topsis']) },
+        threshold: 0.3,
+        holdDuration: 3,
+        margin: 0.1,
+        method: random.pick(['bruteforce', 'topsis']),
       },
       shutdownPolicy: random.pick(['conditional', 'freeze', 'failover', 'migrate']),
     },
-    ...{ agents: {}, commands: [], epochs: {} },
+    agents: {},
+    commands: [],
+    epochs: {},
     load: {
       nodes: new Map(nodes.map((name) => [name, { size }])),
       guests: new Map(

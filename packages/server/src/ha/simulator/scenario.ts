@@ -71,7 +71,9 @@ export function readScenario(file: (name: string) => string | undefined): Scenar
         shutdownPolicy,
       },
       ...(managerStatus ? { managerStatus: { value: managerStatus, revision: 1 } } : {}),
-      ...{ agents: {}, commands: [], epochs: {} },
+      agents: {},
+      commands: [],
+      epochs: {},
       load: {
         nodes: new Map(nodes.map((node) => [node, nodeLoad(objectOf(hardware[node]))])),
         guests: guestLoads(services, json('static_service_stats'), json('dynamic_service_stats')),

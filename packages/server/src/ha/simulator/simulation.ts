@@ -98,7 +98,9 @@ export class Simulation {
       env,
       manager: new Manager(env, timing.manager),
       agent: new Agent(env, timing.agent),
-      ...{ skipManager: 0, skipAgent: 0, managerStopped: false },
+      skipManager: 0,
+      skipAgent: 0,
+      managerStopped: false,
       readyAt: time === 0 ? 0 : time + timing.boot,
     };
   }

@@ -105,8 +105,14 @@ export class World {
         name,
         {
           name,
-          ...{ power: false, network: true, writable: true, updated: true },
-          ...{ seen: documents, beat: undefined, unguarded: false, expired: false },
+          power: false,
+          network: true,
+          writable: true,
+          updated: true,
+          seen: documents,
+          beat: undefined,
+          unguarded: false,
+          expired: false,
         },
       ]),
     );

@@ -102,7 +102,9 @@ function forward(
     if (url.protocol !== 'http:') throw new Error(`'${url.protocol}' does not go through this proxy`);
     const headers = Object.entries(request.headers).filter(([name]) => !/^proxy-/.test(name));
     const outgoing = requestHttp(url, {
-      ...{ method: request.method, headers: Object.fromEntries(headers), agent: false },
+      method: request.method,
+      headers: Object.fromEntries(headers),
+      agent: false,
       ...reachOptions(url.hostname, reach),
     });
     outgoing.on('error', fail);

@@ -96,7 +96,11 @@ export class NodeAgent extends Agent {
     const { port, fingerprint } = this.node;
     const { identity, connectTimeout } = this.settings;
     const socket = connect({
-      ...{ host, port, servername: nodeServerName, cert: identity?.cert, key: identity?.key },
+      host,
+      port,
+      servername: nodeServerName,
+      cert: identity?.cert,
+      key: identity?.key,
       // Checked below, by its fingerprint.
       rejectUnauthorized: false,
       ALPNProtocols: ['http/1.1'],

@@ -134,7 +134,9 @@ async function receiveTrees(
 ): Promise<void> {
   const { server, address } = await listenForNode(addressFor(services, network));
   const arriving = trees.map(({ key, placed, placedFormat }) => ({
-    ...{ key, volid: placed, format: placedFormat },
+    key,
+    volid: placed,
+    format: placedFormat,
   }));
   try {
     await withMountedTrees(services, arriving, async (placeOf) => {

@@ -61,7 +61,10 @@ export async function migrateContainer(
     task.undo(settleContainerUndo, { vmid, running: running ? 1 : 0, volids: volids.join(' ') });
     const guest = await lockForMigration(services, 'lxc', vmid, task.user);
     const offer: ContainerOffer = {
-      ...{ source: services.settings.node, digest: guest.digest, volumes, restart: running },
+      source: services.settings.node,
+      digest: guest.digest,
+      volumes,
+      restart: running,
       ...(options.network === undefined ? {} : { network: options.network }),
       ...(replication ? { replication: replication.job.id } : {}),
     };
@@ -178,7 +181,8 @@ async function send(
       connection,
       { ...place, key },
       {
-        ...{ signal: task.signal, mustWait },
+        signal: task.signal,
+        mustWait,
         rateLimit: options.rateLimit,
         onProgress: (fraction) => task.progress((done + fraction) / volumes.length, note),
       },

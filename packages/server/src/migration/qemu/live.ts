@@ -98,7 +98,10 @@ const diskTarget = (
   { key, size }: Pick<MovingVolume, 'key' | 'size'>,
   name: string,
 ): JsonObject => ({
-  ...{ driver: 'nbd', 'node-name': name, export: key, discard: 'unmap' },
+  driver: 'nbd',
+  'node-name': name,
+  export: key,
+  discard: 'unmap',
   server: { type: 'inet', host: landing.host, port: String(landing.diskPort) },
   ...(landing.key === undefined ? {} : { 'tls-creds': credentialsFor(keyUseFor(size)) }),
 });

@@ -131,7 +131,13 @@ async function placeOf(
   const { format, size } = await services.storage.info(volid);
   const generated = kind === 'cloudinit';
   return {
-    ...{ key, volid, format, size, storage, generated, isReplica },
+    key,
+    volid,
+    format,
+    size,
+    storage,
+    generated,
+    isReplica,
     ...(stream ? { stream } : {}),
     ...(kind === 'memory' || kind === 'unused' ? { isIdle: true } : {}),
     ...(running && key === 'tpmstate0' ? { comesWithMemory: true } : {}),

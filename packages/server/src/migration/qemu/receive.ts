@@ -245,7 +245,10 @@ async function listen(
   });
   for (const disk of disks) {
     await qmp.execute('block-export-add', {
-      ...{ type: 'nbd', id: `arrival-${disk.key}`, name: disk.key, writable: true },
+      type: 'nbd',
+      id: `arrival-${disk.key}`,
+      name: disk.key,
+      writable: true,
       'node-name': await rootNode(qmp, disk.key),
     });
   }

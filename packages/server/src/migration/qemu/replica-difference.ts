@@ -62,8 +62,13 @@ export async function sendDifferences(
 ): Promise<void> {
   for (const { node, copy } of differences)
     await qmp.execute('blockdev-backup', {
-      ...{ 'job-id': copy.job, device: node, target: copy.nodes[0], sync: 'incremental', bitmap },
-      ...{ 'auto-dismiss': false, speed },
+      'job-id': copy.job,
+      device: node,
+      target: copy.nodes[0],
+      sync: 'incremental',
+      bitmap,
+      'auto-dismiss': false,
+      speed,
     });
   const copies = differences.map(({ copy }) => copy);
   await untilJobs(qmp, copies, ['concluded'], options);

@@ -176,10 +176,14 @@ async function sendStopped(departure: Departure, upid: string): Promise<void> {
     await fillImage({
       from: await services.storage.imageSource(volid),
       to: {
-        ...{ format: 'raw', mustWait },
+        format: 'raw',
+        mustWait,
         source: {
-          ...{ driver: 'nbd', export: key, 'server.type': 'inet' },
-          ...{ 'server.host': landing.host, 'server.port': String(landing.diskPort) },
+          driver: 'nbd',
+          export: key,
+          'server.type': 'inet',
+          'server.host': landing.host,
+          'server.port': String(landing.diskPort),
           ...(landing.key === undefined ? {} : { 'tls-creds': credentialsFor(use) }),
         },
       },

@@ -30,7 +30,10 @@ it('gives commands and gets answers, also long ones and refusals', async () => {
 it('reads an endpoint as Proxmox VE writes it', () => {
   const text = 'apitoken=PVEAPIToken=ann@pve!move=0a=b,host=pve.example.org,fingerprint=AA:BB';
   expect(parseEndpoint(text)).toEqual({
-    ...{ host: 'pve.example.org', port: 8006, token: 'ann@pve!move=0a=b', fingerprint: 'AA:BB' },
+    host: 'pve.example.org',
+    port: 8006,
+    token: 'ann@pve!move=0a=b',
+    fingerprint: 'AA:BB',
   });
   expect(() => parseEndpoint('host=pve.example.org,apitoken=secret')).toThrow('API token');
 });

@@ -97,7 +97,8 @@ export class ArrivingVm {
     ]);
     return {
       migrate: {
-        ...{ proto: 'unix', addr: sockets.memory.name },
+        proto: 'unix',
+        addr: sockets.memory.name,
         unix_sockets: keys.length > 0 ? [sockets.disks.name] : [],
       },
       drives: Object.fromEntries(drives),
@@ -113,7 +114,10 @@ export class ArrivingVm {
     this.server = await listenHeld(disks.path, this.diskSocket, this.mustWait, this.end.signal);
     for (const key of keys)
       await qmp.execute('block-export-add', {
-        ...{ type: 'nbd', id: `arrival-${key}`, name: exportName(key), writable: true },
+        type: 'nbd',
+        id: `arrival-${key}`,
+        name: exportName(key),
+        writable: true,
         'node-name': await rootNode(qmp, key),
       });
   }

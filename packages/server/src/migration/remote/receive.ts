@@ -211,7 +211,9 @@ class ArrivalTunnel {
     const volume = kind.copyFormat({ key: 'disk', format }, capabilities, undefined);
     if (!volume || typeof size !== 'number') throw new Error(`storage '${storage}' cannot take the disk`);
     const volid = await services.storage.allocate(storage, {
-      ...{ vmid, format: volume, size },
+      vmid,
+      format: volume,
+      size,
       onStaged: (path) => task.undo(stagedFileUndo, { path }),
       onPlaced: (made) => task.undo('volume.remove', { volid: made }),
     });

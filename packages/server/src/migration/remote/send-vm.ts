@@ -99,7 +99,10 @@ export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: b
     const destination: Destination = {
       uri: `unix:${sockets.memory}`,
       disk: (key, name) => ({
-        ...{ driver: 'nbd', 'node-name': name, export: exports.get(key)?.name ?? key, discard: 'unmap' },
+        driver: 'nbd',
+        'node-name': name,
+        export: exports.get(key)?.name ?? key,
+        discard: 'unmap',
         server: { type: 'unix', path: sockets.disks },
       }),
     };
@@ -122,7 +125,10 @@ function startParams(
 ) {
   return {
     start_params: {
-      ...{ statefile: 'unix', skiplock: 1, forcemachine: runningmachine, forcecpu: runningcpu },
+      statefile: 'unix',
+      skiplock: 1,
+      forcemachine: runningmachine,
+      forcecpu: runningcpu,
       ...(mtus === undefined ? {} : { 'nets-host-mtu': mtus }),
     },
     migrate_opts: { type: 'websocket', nbd_proto_version: 1, nbd: Object.fromEntries(disks) },

@@ -93,8 +93,12 @@ async function sendOne(sending: Sending, volid: string): Promise<string> {
     (one) => one === 'raw+size' || one === 'tar+size',
   );
   const wish = {
-    ...{ volname: name.slice(name.lastIndexOf('/') + 1), format: volume.format, storage: target },
-    ...{ export_formats: formats.join(','), with_snapshots: 0, allow_rename: 1 },
+    volname: name.slice(name.lastIndexOf('/') + 1),
+    format: volume.format,
+    storage: target,
+    export_formats: formats.join(','),
+    with_snapshots: 0,
+    allow_rename: 1,
   };
   const { socket } = await tunnel.run<{ socket: string }>('disk-import', wish);
   const { ticket } = await tunnel.run<{ ticket: string }>('ticket', { path: socket });

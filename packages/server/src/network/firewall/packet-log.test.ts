@@ -10,8 +10,15 @@ const packet = (fields: Record<string, unknown>) =>
 
 test('a packet of TCP', () => {
   const line = packet({
-    ...{ 'oob.in': '', 'oob.out': 'vmbr0', src_ip: '192.0.2.1', dest_ip: '192.0.2.9', 'ip.protocol': 6 },
-    ...{ 'ip.totlen': 60, src_port: 4711, dest_port: 22, 'tcp.syn': 1 },
+    'oob.in': '',
+    'oob.out': 'vmbr0',
+    src_ip: '192.0.2.1',
+    dest_ip: '192.0.2.9',
+    'ip.protocol': 6,
+    'ip.totlen': 60,
+    src_port: 4711,
+    dest_port: 22,
+    'tcp.syn': 1,
   });
   expect(parsePacket(line)).toEqual({
     vmid: 100,

@@ -120,7 +120,9 @@ async function begin(host: FirewallHost, found: TrialState | undefined): Promise
   await writeState(host, state);
   const script = fileURLToPath(new URL('./network-trial.js', import.meta.url));
   const child = spawn(process.execPath, [script, '--firewall', folder], {
-    ...{ cwd: '/', detached: true, stdio: 'ignore' },
+    cwd: '/',
+    detached: true,
+    stdio: 'ignore',
   });
   child.on('error', () => {});
   child.unref();

@@ -43,7 +43,8 @@ export async function problemsOf(
   const unknownLines = InterfacesFile.parse(draft ?? current).problems;
   const complaint = unknownLines.length > 0 ? undefined : await syntaxComplaint(file, draft ?? current);
   const found = networkProblems(definitions, {
-    ...{ file, unknownLines },
+    file,
+    unknownLines,
     // Those that only the configuration in effect makes go with it.
     present: links
       .filter(({ name }) => isPhysical(name) || !before.some(({ iface }) => iface === name))

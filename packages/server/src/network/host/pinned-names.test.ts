@@ -3,7 +3,9 @@ import { pinnable } from './pinned-names.ts';
 
 test('interfaces are tied to the address that the hardware has, unless two share it', () => {
   const link = (ifname: string, address: string, more = {}) => ({
-    ...{ ifname, address, link_type: 'ether' },
+    ifname,
+    address,
+    link_type: 'ether',
     ...more,
   });
   const links = [

@@ -14,8 +14,12 @@ iface vmbr0 inet static
 	bridge-vlan-aware yes
 `;
 const facts: NodeNetworkFacts = {
-  ...{ present: ['eno1', 'eno2'], guestBridges: ['vmbr0'], hadGateway: true },
-  ...{ hasDhcpClient: true, hasOpenVSwitch: true, file: '/etc/network/interfaces' },
+  present: ['eno1', 'eno2'],
+  guestBridges: ['vmbr0'],
+  hadGateway: true,
+  hasDhcpClient: true,
+  hasOpenVSwitch: true,
+  file: '/etc/network/interfaces',
 };
 
 const problems = (text: string, more: Partial<NodeNetworkFacts> = {}): string[] => {

@@ -5,8 +5,18 @@ import { storageWarnings, storeWarnings } from './warnings.ts';
 
 const day = 24 * 3600;
 const well: MemberState = {
-  ...{ id: '1', version: '3.4.23', leader: '1', isLearner: false, applied: 1, alarms: [], roundTrip: 1 },
-  ...{ size: 100, used: 100, quota: 1000, fsync: 10, certificateExpiry: Date.now() / 1000 + 400 * day },
+  id: '1',
+  version: '3.4.23',
+  leader: '1',
+  isLearner: false,
+  applied: 1,
+  alarms: [],
+  roundTrip: 1,
+  size: 100,
+  used: 100,
+  quota: 1000,
+  fsync: 10,
+  certificateExpiry: Date.now() / 1000 + 400 * day,
 };
 const warningsOf = (state: Partial<MemberState>) =>
   storeWarnings({ name: 'pve1', url: 'https://10.0.0.1:2379', state: { ...well, ...state } }).map(

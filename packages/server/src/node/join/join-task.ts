@@ -26,7 +26,8 @@ const withdrawJoin = 'cluster.withdraw-join';
 export function joinUndos(undos: UndoTable, { membership }: Pick<Services, 'membership'>): void {
   undos.onLocal(withdrawJoin, (args) =>
     membership.withdraw(textArg(args, 'node'), {
-      ...{ address: textArg(args, 'address'), port: Number(args.port) },
+      address: textArg(args, 'address'),
+      port: Number(args.port),
       fingerprint: textArg(args, 'fingerprint'),
     }),
   );
@@ -55,7 +56,9 @@ export async function prepareJoin(
   report(await checkDisk(paths.root));
   report(checkVotes(members, settings.node, false));
   const plan = planJoin({
-    ...{ node: settings.node, own: store, cluster: documentsOf(preview.documents) },
+    node: settings.node,
+    own: store,
+    cluster: documentsOf(preview.documents),
     isRunning: (vmid) => kindOf({ store }, vmid).isRunning(paths, vmid),
   });
   return { client, plan, preview };

@@ -134,7 +134,9 @@ async function partsOf(
   const writer = new IncrementWriter(connection, input, limit, new AbortController().signal);
   writer.add = async (part) => void parts.push(structuredClone(part));
   await sendStates(writer, {
-    ...{ volumes, missing, modes },
+    volumes,
+    missing,
+    modes,
     open: ({ volid }, snapshot, work) => {
       const data = snapshot ? source.kept.get(`${volid}@${snapshot.name}`) : source.now.get(volid);
       return work(reading(data as Buffer), changes.get(volid));
@@ -180,7 +182,10 @@ it.each(Array.from({ length: 8 }, (_, seed) => seed))(
         }
       }
       const volumes: ReplicaVolume[] = volids.map((volid) => ({
-        ...{ key: volid, volid, format: 'raw', size: source.now.get(volid)?.length ?? 0 },
+        key: volid,
+        volid,
+        format: 'raw',
+        size: source.now.get(volid)?.length ?? 0,
       }));
       // QEMU's bitmap knows all that was written, also what was written back later.
       const changes = new Map(

@@ -53,7 +53,10 @@ export async function sendStates(
     if (mode === 'kept') return;
     const sendFrom = (disk: ReadDisk, changes: SentDisk['changes'], old?: ReadDisk) =>
       writer.sendDisk({
-        ...{ number, mode, changes, disk: withSize(disk, sizeIn(state, volume)) },
+        number,
+        mode,
+        changes,
+        disk: withSize(disk, sizeIn(state, volume)),
         ...(old ? { before: withSize(old, sizeIn(state, volume)) } : {}),
         onProgress: (fraction) => onProgress((step + fraction) / steps, volume),
       });

@@ -40,7 +40,11 @@ export async function sendContainer(
   const { properties } = readGuest(services.store, 'lxc', services.settings.node, vmid).file;
   const { volumes, snapshots } = await replicatedGuest(services, 'lxc', vmid, job.removal !== undefined);
   const offer: ReplicaOffer = {
-    ...{ vmid, volumes, snapshots, hadGuest: state.formerNode === target, isContainer: true },
+    vmid,
+    volumes,
+    snapshots,
+    hadGuest: state.formerNode === target,
+    isContainer: true,
     ...(network === undefined ? {} : { network }),
   };
   const path = `/nodes/${target}/replication/${id}/arrival`;

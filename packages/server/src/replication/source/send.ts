@@ -62,7 +62,10 @@ export async function sendVm(
     return { lastSync, volumes: volids, unchanged };
   }
   const offer: ReplicaOffer = {
-    ...{ vmid, volumes, snapshots, hadGuest: state.formerNode === target },
+    vmid,
+    volumes,
+    snapshots,
+    hadGuest: state.formerNode === target,
     ...(network === undefined ? {} : { network }),
   };
   const path = `/nodes/${target}/replication/${id}/arrival`;

@@ -120,7 +120,10 @@ async function withVolumes<T>(
   const volid = volids[open.length];
   if (volid === undefined) return work(open);
   const options = {
-    ...{ name: volid, run: services.paths.run, signal: task.signal, writable: true },
+    name: volid,
+    run: services.paths.run,
+    signal: task.signal,
+    writable: true,
     undo: (name: string, args: Readonly<Record<string, string>>) => task.undo(name, args),
   };
   return withImage(await services.storage.imageSource(volid), options, (disk) =>

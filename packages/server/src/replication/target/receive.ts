@@ -165,7 +165,10 @@ export function replicaFor(
   // Older nodes take a copy with moments for one that has all disks.
   const isComparable = wanted !== undefined || unfinished.length === 0;
   return {
-    ...{ vmid, volumes: volumes.map(({ volid }) => volid), unfinished, snapshots },
+    vmid,
+    volumes: volumes.map(({ volid }) => volid),
+    unfinished,
+    snapshots,
     moments: !comesAgain && isComparable ? (known?.moments ?? []) : [],
   };
 }
@@ -180,7 +183,9 @@ async function makeVolume(
   // It begins as what it was in its first snapshot.
   const first = snapshots.flatMap(({ disks }) => disks.filter((disk) => disk.volid === volid))[0];
   const made = await storage.allocate(place, {
-    ...{ vmid, format, size: first?.size || size },
+    vmid,
+    format,
+    size: first?.size || size,
     name: name.slice(name.lastIndexOf('/') + 1),
   });
   task.log(msg('storage.volumeCreated')`created volume '${made}'`);
@@ -196,7 +201,9 @@ async function receive(
   const { moments, snapshots = [], unfinished = [] } = replica;
   const volids = offer.volumes.map(({ volid }) => volid);
   const greeting: ReplicaGreeting = {
-    ...{ moments, fresh, snapshots },
+    moments,
+    fresh,
+    snapshots,
     unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
   };
   connection.write(`${JSON.stringify(greeting)}\n`);

@@ -119,7 +119,9 @@ export async function mergeIncrement(
 
 export const withMoment = (replica: Replica, { moment, snapshots = [] }: ReplicaMoment): Replica => ({
   ...replica,
-  ...{ unfinished: [], snapshots, moments: [moment, ...replica.moments].slice(0, rememberedMoments) },
+  unfinished: [],
+  snapshots,
+  moments: [moment, ...replica.moments].slice(0, rememberedMoments),
 });
 
 export const isWhole = ({ volumes, moments, unfinished }: Replica, volid: string): boolean =>

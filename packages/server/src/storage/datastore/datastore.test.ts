@@ -68,7 +68,10 @@ test('keys, encrypted blobs and signatures are those of Proxmox Backup Server', 
     ['drive-scsi0.img.fidx', 4194309, '1d77917af4c67365bbe8f81698b464912c59b4261bbe4ee013b7243f2ab57ef1'],
   ] as const;
   const manifest = newManifest({
-    ...{ type: 'vm', vmid: 100, time: 1_700_000_000, key },
+    type: 'vm',
+    vmid: 100,
+    time: 1_700_000_000,
+    key,
     files: files.map(([filename, size, csum]) => ({ filename, size, csum, 'crypt-mode': 'none' })),
   });
   expect(manifest.signature).toBe('0b5c76a2bd60f75cd9985adb9173833457edc5af1098665d44695ce8191d0cb3');

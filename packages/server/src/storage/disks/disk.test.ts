@@ -8,7 +8,11 @@ import { smartState } from './smart.ts';
 
 const gib = 1024 ** 3;
 const disk = (path: string, more: Partial<BlockDevice> = {}): BlockDevice => ({
-  ...{ path, type: 'disk', size: 100 * gib, rota: false, mountpoints: [null] },
+  path,
+  type: 'disk',
+  size: 100 * gib,
+  rota: false,
+  mountpoints: [null],
   ...more,
 });
 const part = (path: string, more: Partial<BlockDevice> = {}) => disk(path, { type: 'part', ...more });
@@ -25,7 +29,9 @@ const owners = {
 it('tells who uses a disk, and leaves out what is none', () => {
   const devices = [
     disk('/dev/sda', {
-      ...{ model: 'SSD 870 ', serial: 'S1', pttype: 'gpt' },
+      model: 'SSD 870 ',
+      serial: 'S1',
+      pttype: 'gpt',
       children: [
         part('/dev/sda1', { parttype: 'c12a7328-f81f-11d2-ba4b-00a0c93ec93b', fstype: 'vfat' }),
         part('/dev/sda2', { fstype: 'ext4', mountpoints: ['/run/netns', '/'] }),
@@ -89,15 +95,22 @@ it('finds the name of a disk that says which one it is', async () => {
 
 it('reads health and wear', () => {
   const attribute = {
-    ...{ id: 177, name: 'Wear_Leveling_Count', value: 93, worst: 93, thresh: 0, when_failed: '' },
-    ...{ flags: { string: 'PO--C-' }, raw: { string: '61' } },
+    id: 177,
+    name: 'Wear_Leveling_Count',
+    value: 93,
+    worst: 93,
+    thresh: 0,
+    when_failed: '',
+    flags: { string: 'PO--C-' },
+    raw: { string: '61' },
   };
   expect(
     smartState({ smart_status: { passed: true }, ata_smart_attributes: { table: [attribute] } }),
   ).toMatchObject({ health: 'PASSED', wearout: 93 });
   const log = { percentage_used: 12, critical_warning: 0 };
   expect(smartState({ smart_status: { passed: false }, nvme_smart_health_information_log: log })).toEqual({
-    ...{ health: 'FAILED', wearout: 88 },
+    health: 'FAILED',
+    wearout: 88,
     text: 'percentage_used: 12\ncritical_warning: 0',
   });
   expect(smartState({})).toEqual({ health: 'UNKNOWN' });

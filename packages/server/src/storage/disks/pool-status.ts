@@ -54,7 +54,9 @@ export function readPoolStatus(text: string): PoolStatus {
   return {
     name: facts.get('pool') ?? '',
     state: facts.get('state') ?? 'UNKNOWN',
-    ...{ ...optional('status'), ...optional('action'), ...optional('scan') },
+    ...optional('status'),
+    ...optional('action'),
+    ...optional('scan'),
     errors: facts.get('errors') ?? '',
     children: roots.map(finished),
   };

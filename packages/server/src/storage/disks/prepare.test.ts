@@ -60,7 +60,9 @@ errors: No known data errors
 `;
   const status = readPoolStatus(text);
   expect(status).toMatchObject({
-    ...{ name: 'tank', state: 'DEGRADED', errors: 'No known data errors' },
+    name: 'tank',
+    state: 'DEGRADED',
+    errors: 'No known data errors',
     status: 'One or more devices could not be used because the label is missing or invalid.',
   });
   expect(status.children.map(({ name }) => name)).toEqual(['tank', 'logs']);

@@ -111,7 +111,15 @@ export async function createPool(request: PoolRequest, task: TaskContext): Promi
 
 /** Fewest disks of each level. */
 const fewest: Readonly<Record<string, number>> = {
-  ...{ single: 1, mirror: 2, raid10: 4, raidz: 3, raidz2: 4, raidz3: 5, draid: 2, draid2: 3, draid3: 4 },
+  single: 1,
+  mirror: 2,
+  raid10: 4,
+  raidz: 3,
+  raidz2: 4,
+  raidz3: 5,
+  draid: 2,
+  draid2: 3,
+  draid3: 4,
 };
 
 /** The arguments behind the pool's name: `mirror /dev/sda /dev/sdb mirror /dev/sdc /dev/sdd`. */

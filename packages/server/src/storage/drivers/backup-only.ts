@@ -62,10 +62,22 @@ const driverOf = (storage: string, datastore: RemoteDatastore): StorageDriver =>
 
 class BackupOnlyDriver implements StorageDriver {
   readonly capabilities: StorageCapabilities = {
-    ...{ content: ['backup'], imageFormats: [], flatNames: false, localPath: false },
-    ...{ shared: true, snapshot: [], liveSnapshot: 'storage', rollbackToNewestOnly: false },
-    ...{ linkedClone: [], snapshotClone: [], independentClones: [], resize: false },
-    ...{ directIo: false, thin: false, incrementalSend: false, attributes: ['backup'] },
+    content: ['backup'],
+    imageFormats: [],
+    flatNames: false,
+    localPath: false,
+    shared: true,
+    snapshot: [],
+    liveSnapshot: 'storage',
+    rollbackToNewestOnly: false,
+    linkedClone: [],
+    snapshotClone: [],
+    independentClones: [],
+    resize: false,
+    directIo: false,
+    thin: false,
+    incrementalSend: false,
+    attributes: ['backup'],
   };
 
   private readonly state = new KeptStatus(() => this.datastore.status());

@@ -9,9 +9,19 @@ it('makes many volumes at once with one attempt each', async () => {
   let attempts = 0;
   const backend: FlatBackend = {
     capabilities: {
-      ...{ imageFormats: ['raw'], snapshot: [], linkedClone: [], snapshotClone: [], independentClones: [] },
-      ...{ localPath: true, shared: false, liveSnapshot: 'storage', rollbackToNewestOnly: false },
-      ...{ resize: true, directIo: true, thin: false, incrementalSend: false },
+      imageFormats: ['raw'],
+      snapshot: [],
+      linkedClone: [],
+      snapshotClone: [],
+      independentClones: [],
+      localPath: true,
+      shared: false,
+      liveSnapshot: 'storage',
+      rollbackToNewestOnly: false,
+      resize: true,
+      directIo: true,
+      thin: false,
+      incrementalSend: false,
     },
     activate: async () => {},
     status: async () => ({ total: 100 * gib, used: 0, available: 100 * gib, active: true }),

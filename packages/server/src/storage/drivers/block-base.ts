@@ -117,7 +117,9 @@ class FlatDriver implements StorageDriver {
     const content: ContentType[] = backend.capabilities.localPath ? ['images', 'rootdir'] : ['images'];
     this.capabilities = {
       ...withEncrypted(backend.capabilities),
-      ...{ content, flatNames: true, attributes: [] },
+      content,
+      flatNames: true,
+      attributes: [],
     };
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
     if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);
@@ -350,8 +352,10 @@ function withEncrypted(capabilities: FlatBackend['capabilities']): FlatBackend['
   const { imageFormats, snapshot, linkedClone, snapshotClone, independentClones } = capabilities;
   return {
     ...capabilities,
-    ...{ imageFormats: extended(imageFormats), snapshot: extended(snapshot) },
-    ...{ linkedClone: extended(linkedClone), snapshotClone: extended(snapshotClone) },
+    imageFormats: extended(imageFormats),
+    snapshot: extended(snapshot),
+    linkedClone: extended(linkedClone),
+    snapshotClone: extended(snapshotClone),
     independentClones: extended(independentClones),
   };
 }

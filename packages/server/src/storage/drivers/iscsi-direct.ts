@@ -52,7 +52,10 @@ class DirectTarget implements LunBackend {
   source(name: string): QemuBlockSource {
     const initiator = initiatorName();
     return {
-      ...{ driver: 'iscsi', transport: 'tcp', portal: this.portal, target: this.target },
+      driver: 'iscsi',
+      transport: 'tcp',
+      portal: this.portal,
+      target: this.target,
       lun: Number(name.slice('lun'.length)),
       ...(initiator === undefined ? {} : { 'initiator-name': initiator }),
     };

@@ -47,10 +47,22 @@ class LunDriver implements StorageDriver {
     private readonly backend: LunBackend,
   ) {
     this.capabilities = {
-      ...{ content: ['images'], imageFormats: [], flatNames: true, localPath: backend.path !== undefined },
-      ...{ shared: true, snapshot: [], liveSnapshot: 'storage', rollbackToNewestOnly: false },
-      ...{ linkedClone: [], snapshotClone: [], independentClones: [], resize: false },
-      ...{ directIo: true, thin: false, incrementalSend: false, attributes: [] },
+      content: ['images'],
+      imageFormats: [],
+      flatNames: true,
+      localPath: backend.path !== undefined,
+      shared: true,
+      snapshot: [],
+      liveSnapshot: 'storage',
+      rollbackToNewestOnly: false,
+      linkedClone: [],
+      snapshotClone: [],
+      independentClones: [],
+      resize: false,
+      directIo: true,
+      thin: false,
+      incrementalSend: false,
+      attributes: [],
     };
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name));
   }
@@ -132,7 +144,9 @@ class LunDriver implements StorageDriver {
 }
 
 const describe = ({ name, size }: Lun): VolumeInfo => ({
-  ...{ name, size, used: size },
+  name,
+  size,
+  used: size,
   content: 'images',
   format: 'raw',
 });

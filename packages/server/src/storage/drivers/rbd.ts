@@ -66,10 +66,19 @@ class CephPool implements FlatBackend {
     this.keyring = host.secret('keyring');
     this.snapshots = new CephSnapshots(this);
     this.capabilities = {
-      ...{ imageFormats: ['raw'], localPath: this.inKernel, shared: true, snapshot: ['raw'] },
-      ...{ liveSnapshot: 'storage', rollbackToNewestOnly: false },
-      ...{ linkedClone: ['raw'], snapshotClone: [], independentClones: [] },
-      ...{ resize: true, directIo: true, thin: true, incrementalSend: false },
+      imageFormats: ['raw'],
+      localPath: this.inKernel,
+      shared: true,
+      snapshot: ['raw'],
+      liveSnapshot: 'storage',
+      rollbackToNewestOnly: false,
+      linkedClone: ['raw'],
+      snapshotClone: [],
+      independentClones: [],
+      resize: true,
+      directIo: true,
+      thin: true,
+      incrementalSend: false,
     };
   }
 
@@ -150,7 +159,11 @@ class CephPool implements FlatBackend {
     if (this.inKernel) return { driver: 'host_device', filename: this.devicePath(file) };
     const { namespace } = this.properties;
     return {
-      ...{ driver: 'rbd', pool: this.pool, image: file, conf: this.configurationPath, user: this.user },
+      driver: 'rbd',
+      pool: this.pool,
+      image: file,
+      conf: this.configurationPath,
+      user: this.user,
       ...(namespace === undefined ? {} : { namespace }),
     };
   }

@@ -67,10 +67,19 @@ class ZfsPool implements FlatBackend {
     this.streams = zfsStreams(this);
     const formats = ['raw', 'subvol'] as const;
     this.capabilities = {
-      ...{ imageFormats: formats, localPath: true, shared: false, snapshot: formats },
-      ...{ liveSnapshot: 'storage', rollbackToNewestOnly: true },
-      ...{ linkedClone: formats, snapshotClone: [], independentClones: [] },
-      ...{ resize: true, directIo: true, thin: this.sparse, incrementalSend: true },
+      imageFormats: formats,
+      localPath: true,
+      shared: false,
+      snapshot: formats,
+      liveSnapshot: 'storage',
+      rollbackToNewestOnly: true,
+      linkedClone: formats,
+      snapshotClone: [],
+      independentClones: [],
+      resize: true,
+      directIo: true,
+      thin: this.sparse,
+      incrementalSend: true,
     };
   }
 
@@ -87,7 +96,10 @@ class ZfsPool implements FlatBackend {
     const sizes = datasets.map((row) => Number(row.volsize === '-' ? row.refquota : row.volsize));
     const provisioned = sizes.reduce((sum, size) => sum + (size || 0), 0);
     return {
-      ...{ total: used + available, used, available, active: true },
+      total: used + available,
+      used,
+      available,
+      active: true,
       ...(this.sparse ? { provisioned } : {}),
     };
   }

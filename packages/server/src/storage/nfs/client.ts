@@ -10,14 +10,30 @@ const mountd: RpcProgram = { program: 100_005, version: 3 };
 const nfs: RpcProgram = { program: 100_003, version: 3 };
 const tcp = 6;
 const procedures = {
-  ...{ setattr: 2, lookup: 3, read: 6, mkdir: 9, remove: 12, rmdir: 13, rename: 14, link: 15 },
-  ...{ readdirplus: 17, fsstat: 18 },
+  setattr: 2,
+  lookup: 3,
+  read: 6,
+  mkdir: 9,
+  remove: 12,
+  rmdir: 13,
+  rename: 14,
+  link: 15,
+  readdirplus: 17,
+  fsstat: 18,
 } as const;
 
 /** Names of the statuses that callers tell apart. */
 const codes: Readonly<Record<number, string>> = {
-  ...{ 1: 'EPERM', 2: 'ENOENT', 13: 'EACCES', 17: 'EEXIST', 20: 'ENOTDIR', 28: 'ENOSPC' },
-  ...{ 30: 'EROFS', 66: 'ENOTEMPTY', 69: 'EDQUOT', 70: 'ESTALE' },
+  1: 'EPERM',
+  2: 'ENOENT',
+  13: 'EACCES',
+  17: 'EEXIST',
+  20: 'ENOTDIR',
+  28: 'ENOSPC',
+  30: 'EROFS',
+  66: 'ENOTEMPTY',
+  69: 'EDQUOT',
+  70: 'ESTALE',
 };
 
 /** What the server says that it cannot do; `code` as of file calls on the node itself. */

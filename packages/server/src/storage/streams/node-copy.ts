@@ -44,7 +44,11 @@ export async function copyToNode(
   const signal = AbortSignal.any([task.signal, refused.signal]);
   try {
     const params = {
-      ...{ volume: name, format, host: offer.host, port: offer.port, key: offer.key },
+      volume: name,
+      format,
+      host: offer.host,
+      port: offer.port,
+      key: offer.key,
       ...(wanted.kind === 'file' ? {} : { image: wanted.format }),
     };
     const path = `/nodes/${node}/storage/${place}/fetch-volume`;

@@ -88,7 +88,10 @@ export async function openStream(
 ): Promise<TLSSocket> {
   const psk = Buffer.from(key, 'hex');
   const socket = connect({
-    ...{ host, port, ...cipher, timeout: connectWithin },
+    host,
+    port,
+    ...cipher,
+    timeout: connectWithin,
     pskCallback: () => ({ psk, identity }),
     // Who has the key is the node that was meant.
     checkServerIdentity: () => undefined,

@@ -274,7 +274,9 @@ async function writeExactly(path: string, size: number, bytes: ByteReader, task:
 }
 
 const serving = ({ paths }: StreamServices, name: string, task: StreamTask): ServeOptions => ({
-  ...{ name, run: paths.run, signal: task.signal },
+  name,
+  run: paths.run,
+  signal: task.signal,
   undo: (undo, args) => task.undo(undo, args),
 });
 

@@ -101,7 +101,11 @@ async function runDebootstrap(plan: BuildPlan, tree: string, reach: Reach, task:
   await chmod(tree, 0o755);
   const build = (env: NodeJS.ProcessEnv) =>
     run('unshare', [...apart, debootstrap, ...plan.arguments(tree)], {
-      ...{ onLine, signal: task.signal, untilGone: true, umask: 0o022, env },
+      onLine,
+      signal: task.signal,
+      untilGone: true,
+      umask: 0o022,
+      env,
     });
   try {
     if (reach === 'any') await build({ ...basics, ...ownProxies() });
@@ -146,7 +150,8 @@ async function pack(tree: string, archive: string, signal: AbortSignal): Promise
   const excluded = leftOut.map((one) => `--exclude=${one}`);
   const attributes = ['--numeric-owner', '--xattrs', '--xattrs-include=*', '--acls'];
   await run('tar', ['--zstd', ...attributes, ...excluded, '-cf', archive, '-C', tree, '.'], {
-    ...{ signal, untilGone: true },
+    signal,
+    untilGone: true,
   });
 }
 
@@ -170,7 +175,9 @@ async function buildHost(): Promise<BuildHost> {
   const { stdout } = await run('dpkg', ['--print-architecture']);
   const codename = field('VERSION_CODENAME');
   return {
-    ...{ id: field('ID'), codename, arch: stdout.trim() },
+    id: field('ID'),
+    codename,
+    arch: stdout.trim(),
     suites: new Set(await readdir(scripts)),
     mirror: await ownMirror(codename),
   };

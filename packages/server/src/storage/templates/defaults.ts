@@ -58,10 +58,16 @@ export function defaultTemplates(arch = process.arch): DefaultTemplate[] {
     return {
       from: { kind: 'build', distribution: 'debian', suite },
       offer: {
-        ...{ template: `${name}_${version}_${architecture}.tar.zst`, package: name, version, architecture },
-        ...{ type: 'lxc', os: `debian-${version}`, section: sections.build },
+        template: `${name}_${version}_${architecture}.tar.zst`,
+        package: name,
+        version,
+        architecture,
+        type: 'lxc',
+        os: `debian-${version}`,
+        section: sections.build,
         ...withTexts({ headline, description: headline }),
-        ...{ source: 'http://deb.debian.org/debian', location: `dists/${suite}` },
+        source: 'http://deb.debian.org/debian',
+        location: `dists/${suite}`,
       },
     };
   });
@@ -71,10 +77,16 @@ export function defaultTemplates(arch = process.arch): DefaultTemplate[] {
     return {
       from: { kind: 'pull', reference },
       offer: {
-        ...{ template: `${name}_${version}.tar`, package: name, version, architecture },
-        ...{ type: 'oci', os: 'unmanaged', section: sections.pull },
+        template: `${name}_${version}.tar`,
+        package: name,
+        version,
+        architecture,
+        type: 'oci',
+        os: 'unmanaged',
+        section: sections.pull,
         ...withTexts({ headline, description: headline }),
-        ...{ source: `docker://${reference.slice(0, at)}`, location: `${name}:${version}` },
+        source: `docker://${reference.slice(0, at)}`,
+        location: `${name}:${version}`,
       },
     };
   });

@@ -3,7 +3,10 @@ import { expect, it } from 'vitest';
 import { type BuildHost, type BuildParams, BuildProgress, buildFailure, planBuild } from './distribution.ts';
 
 const host: BuildHost = {
-  ...{ id: 'debian', codename: 'bookworm', arch: 'amd64', mirror: 'http://mirror.example/debian/' },
+  id: 'debian',
+  codename: 'bookworm',
+  arch: 'amd64',
+  mirror: 'http://mirror.example/debian/',
   suites: new Set(['bookworm', 'sid']),
 };
 const plan = (params: Partial<BuildParams>, on = host) =>

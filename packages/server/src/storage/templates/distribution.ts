@@ -116,7 +116,10 @@ export function planBuild(params: BuildParams, host: BuildHost, today: string): 
   const components = archive.components.replaceAll(',', ' ');
   const sources = [[mirror, suite] as const, ...archive.updates(mirror, suite)];
   return {
-    ...{ distribution, suite, arch, mirror },
+    distribution,
+    suite,
+    arch,
+    mirror,
     keyring: archive.keyring,
     keyringPackage: archive.keyringPackage,
     filename: params.filename ?? `${distribution}-${suite}_${today}_${arch}.tar.zst`,

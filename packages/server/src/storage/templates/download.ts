@@ -34,12 +34,15 @@ const volidOf = ({ storage, template }: TemplateParams): string =>
 type SourceOf<K extends TemplateSource['kind']> = Extract<TemplateSource, { kind: K }>;
 
 const buildParams = ({ storage, template }: TemplateParams, { distribution, suite }: SourceOf<'build'>) => ({
-  ...{ storage, distribution, suite },
+  storage,
+  distribution,
+  suite,
   filename: template,
 });
 
 const pullParams = ({ storage, template }: TemplateParams, { reference }: SourceOf<'pull'>) => ({
-  ...{ storage, reference },
+  storage,
+  reference,
   filename: template,
 });
 
@@ -85,13 +88,12 @@ export async function downloadTemplate(
     return;
   }
   const request = {
-    ...{
-      storage: params.storage,
-      content: 'vztmpl' as const,
-      filename: offer.template,
-      url: addressOf(offer),
-    },
-    ...{ checksum: digest, 'checksum-algorithm': algorithm },
+    storage: params.storage,
+    content: 'vztmpl' as const,
+    filename: offer.template,
+    url: addressOf(offer),
+    checksum: digest,
+    'checksum-algorithm': algorithm,
   } as const;
   // The catalogue's servers are the administrator's choice, independent of the caller.
   await fetchUrl(services, request, 'any', task);

@@ -72,9 +72,16 @@ function offer(given: Map<string, string>, source: string): OfferedTemplate[] {
   );
   return [
     {
-      ...{ template, location, source, headline, description: rest.join('\n').trim() || headline },
-      ...{ package: value('package'), version: value('version'), type: value('type') || 'lxc' },
-      ...{ os: value('os'), section: value('section') || 'system' },
+      template,
+      location,
+      source,
+      headline,
+      description: rest.join('\n').trim() || headline,
+      package: value('package'),
+      version: value('version'),
+      type: value('type') || 'lxc',
+      os: value('os'),
+      section: value('section') || 'system',
       ...optional,
     },
   ];

@@ -16,8 +16,14 @@ it('needs nothing but a click', () => {
   const draft = draftOf(metadata, first);
   expect(problemsOf('pve1', metadata, draft)).toEqual({});
   expect(importParams('pve1', metadata, draft)).toMatchObject({
-    ...{ node: 'pve1', vmid: '105', name: 'web', cores: '2', sockets: '2', memory: '4096' },
-    ...{ scsi0: 'local:0,import-from=local:import/web.ova/a.vmdk', scsi1: 'local:1' },
+    node: 'pve1',
+    vmid: '105',
+    name: 'web',
+    cores: '2',
+    sockets: '2',
+    memory: '4096',
+    scsi0: 'local:0,import-from=local:import/web.ova/a.vmdk',
+    scsi1: 'local:1',
     net0: 'vmxnet3=00:50:56:8A:00:01,bridge=vmbr0',
   });
 });
@@ -25,7 +31,11 @@ it('needs nothing but a click', () => {
 it('takes what was changed, and says what is wrong with it', () => {
   const draft = {
     ...draftOf(metadata, first),
-    ...{ name: '', memory: '1024', newMacs: true, start: true, vmid: '7' },
+    name: '',
+    memory: '1024',
+    newMacs: true,
+    start: true,
+    vmid: '7',
     disks: {
       scsi0: { use: true, storage: 'fast', format: 'raw' },
       scsi1: { use: false, storage: 'x', format: '' },

@@ -100,8 +100,20 @@ function WhoField(props: { subject: Subject; value: string; onChange: (value: st
   const known = [...names[subject]].sort();
   if (known.length === 0) {
     const placeholder = examples[subject];
-    return <TextField id="acl-who" label={label} {...{ placeholder, value, onChange }} required mono />;
+    return (
+      <TextField
+        id="acl-who"
+        label={label}
+        placeholder={placeholder}
+        value={value}
+        onChange={onChange}
+        required
+        mono
+      />
+    );
   }
   const choices = [{ value: '', label: '–' }, ...known.map((one) => ({ value: one, label: one }))];
-  return <SelectField id="acl-who" label={label} required {...{ value, onChange, choices }} />;
+  return (
+    <SelectField id="acl-who" label={label} required value={value} onChange={onChange} choices={choices} />
+  );
 }

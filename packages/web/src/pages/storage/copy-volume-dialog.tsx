@@ -43,7 +43,10 @@ export default function CopyVolumeDialog(props: {
       onSubmit={async () =>
         follow(
           await api.call(volumeCopy, {
-            ...{ node, storage, volume: volume.volid, target: copy },
+            node,
+            storage,
+            volume: volume.volid,
+            target: copy,
             ...(target === node ? {} : { target_node: target }),
             ...(isMove ? { delete: true } : {}),
           }),

@@ -110,9 +110,13 @@ function coverageHandlers(table: HandlerTable, { store, guests, paths }: DaemonS
     const meant = candidates().filter((one) => isMeant(one) && call.can(`/vms/${one.vmid}`, ['VM.Audit']));
     return {
       children: meant.map(({ vmid, type: kind, node, name }) => ({
-        ...{ id: vmid, type: kind, ...(name === undefined ? {} : { name }) },
+        id: vmid,
+        type: kind,
+        ...(name === undefined ? {} : { name }),
         children: coveredDisks(store, kind, node, vmid).map(({ key, volume, included }) => ({
-          ...{ id: key, name: volume, included: included ? (1 as const) : (0 as const) },
+          id: key,
+          name: volume,
+          included: included ? (1 as const) : (0 as const),
           reason: included ? 'enabled' : 'disabled',
         })),
       })),
@@ -138,7 +142,10 @@ function coverageHandlers(table: HandlerTable, { store, guests, paths }: DaemonS
     return all.map(({ vmid, type: kind, node, name }) => {
       const state = backupState(store, vmid);
       return {
-        ...{ vmid, type: kind, node, findings: findingsOf(state, gaps.get(vmid)) },
+        vmid,
+        type: kind,
+        node,
+        findings: findingsOf(state, gaps.get(vmid)),
         ...(name === undefined ? {} : { name }),
         ...(state.backup ? { 'last-backup': state.backup } : {}),
         ...(state.test ? { 'last-test': state.test } : {}),
@@ -269,7 +276,9 @@ function shown(job: Section) {
   }
   return {
     ...values,
-    ...{ id: job.id, type, enabled: enabled ? (1 as const) : (0 as const) },
+    id: job.id,
+    type,
+    enabled: enabled ? (1 as const) : (0 as const),
     ...(next === undefined ? {} : { 'next-run': Math.floor(next / 1000) }),
   };
 }

@@ -78,8 +78,14 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       call.demand(`/storage/${name}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
     const retention = name === undefined ? undefined : storage.config(name).properties['prune-backups'];
     return {
-      ...{ mode: 'snapshot', compress: 'zstd', storage: name ?? 'local', zstd: 0 },
-      ...{ ionice: 7, lockwait: 180, stopwait: 10, bwlimit: 0 },
+      mode: 'snapshot',
+      compress: 'zstd',
+      storage: name ?? 'local',
+      zstd: 0,
+      ionice: 7,
+      lockwait: 180,
+      stopwait: 10,
+      bwlimit: 0,
       ...(retention === undefined ? {} : { 'prune-backups': retention }),
     };
   });
@@ -212,7 +218,10 @@ function pruneHandlers(table: HandlerTable, { storage }: Services): void {
     const retention = retentionOf(storage, name, params['prune-backups']);
     const marked = await markedBackups(storage, name, retention, { type, vmid });
     return marked.map(({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
-      ...{ volid, ctime, mark, type: kind },
+      volid,
+      ctime,
+      mark,
+      type: kind,
       ...(owner === undefined ? {} : { vmid: owner }),
     }));
   });

@@ -29,7 +29,10 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
     const entries = await inBackup(params, call, (what) => listPlace(paths, what));
     return entries.map(({ name, type, size, time }) => ({
       filepath: encoded(place === '' ? name : `${place}/${name}`),
-      ...{ text: name, type: letters[type], leaf: type !== 'disk' && type !== 'folder', size },
+      text: name,
+      type: letters[type],
+      leaf: type !== 'disk' && type !== 'folder',
+      size,
       ...(time === undefined ? {} : { mtime: time }),
     }));
   });

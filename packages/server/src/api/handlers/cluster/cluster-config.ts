@@ -47,8 +47,11 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
   table.on(clusterApiVersion, () => joinApiVersion);
   table.on(clusterNodes, () =>
     rows().map(({ name, nodeid, votes, address }) => ({
-      ...{ node: name, name, nodeid: String(nodeid) },
-      ...{ quorum_votes: String(votes), ring0_addr: address },
+      node: name,
+      name,
+      nodeid: String(nodeid),
+      quorum_votes: String(votes),
+      ring0_addr: address,
     })),
   );
   table.on(clusterJoinInfo, ({ node = settings.node }) => {
@@ -61,8 +64,12 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
         .digest('hex'),
       preferred_node: node,
       nodelist: rows().map(({ name, nodeid, votes, address, fingerprint }) => ({
-        ...{ name, nodeid, quorum_votes: votes, ring0_addr: address },
-        ...{ pve_addr: address, pve_fp: fingerprint },
+        name,
+        nodeid,
+        quorum_votes: votes,
+        ring0_addr: address,
+        pve_addr: address,
+        pve_fp: fingerprint,
       })),
       totem: totem(members),
     };
@@ -81,7 +88,8 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     const witness = membership.members && (await witnessOf(membership.members));
     if (!witness) return {};
     return {
-      ...{ Model: 'etcd', 'QNetd host': `${urlHost(witness.address)}:${clientPort}` },
+      Model: 'etcd',
+      'QNetd host': `${urlHost(witness.address)}:${clientPort}`,
       State: witness.online ? 'Connected' : 'Connect failed',
     };
   });
@@ -99,7 +107,10 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     demandJoinToken(store, token);
     const { name } = demandMembers(membership.members);
     return {
-      ...{ cluster: name, node: settings.node, version: productVersion.product, apiversion: joinApiVersion },
+      cluster: name,
+      node: settings.node,
+      version: productVersion.product,
+      apiversion: joinApiVersion,
       time: Date.now(),
       members: store.get(membersPath)?.text ?? '',
       documents: previewed.flatMap((prefix) => store.list(prefix).map(({ path, text }) => ({ path, text }))),
@@ -175,7 +186,13 @@ async function admit(
   // The others start anew once, for the new node as well.
   if (force && membership.hasOther(name, authority)) await membership.remove(name, 'removed', () => false);
   const { endpoints, ...admission } = await membership.admit({
-    ...{ name, address, port, fingerprint, authority, publicKey, isWitness: witness === true },
+    name,
+    address,
+    port,
+    fingerprint,
+    authority,
+    publicKey,
+    isWitness: witness === true,
     ...(address1 === undefined ? {} : { address1 }),
   });
   return { corosync_authkey: '', corosync_conf: '', warnings: [], ...admission, endpoints: [...endpoints] };
@@ -205,7 +222,10 @@ function nodeRows(members: Members | undefined) {
   if (!members) return [];
   const voters = votersOf(members);
   return Object.entries(members.nodes).map(([name, { id, address, fingerprint }]) => ({
-    ...{ name, nodeid: id, address, fingerprint },
+    name,
+    nodeid: id,
+    address,
+    fingerprint,
     votes: voters.includes(name) ? 1 : 0,
   }));
 }

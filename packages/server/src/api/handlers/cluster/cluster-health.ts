@@ -32,8 +32,14 @@ function memberRow({ name, failure, state }: MemberHealth) {
   if (!state) return { name, online: 0 as const, ...(failure === undefined ? {} : { failure }) };
   const { isLearner, version, roundTrip, fsync, size, used, quota, certificateExpiry } = state;
   return {
-    ...{ name, online: 1 as const, vote: isLearner ? (0 as const) : (1 as const), version },
-    ...{ 'round-trip': rounded(roundTrip), size, used, quota },
+    name,
+    online: 1 as const,
+    vote: isLearner ? (0 as const) : (1 as const),
+    version,
+    'round-trip': rounded(roundTrip),
+    size,
+    used,
+    quota,
     ...(fsync === undefined ? {} : { fsync: rounded(fsync) }),
     ...(certificateExpiry === undefined ? {} : { 'certificate-expiry': certificateExpiry }),
   };

@@ -85,7 +85,9 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
     return String(await unusedVmid(services));
   });
   const feed = new NodeFeed({
-    ...{ node: settings.node, events, resources },
+    node: settings.node,
+    events,
+    resources,
     recentTasks: (limit) => tasks.list({ source: 'all', limit }).rows,
   });
   table.on(nodeResources, (_params, call) =>
@@ -126,15 +128,25 @@ const byState = (a: TaskRow, b: TaskRow): number =>
 
 async function statusRows({ settings, membership, peers, quorum }: DaemonServices) {
   const row = (name: string, ip: string, nodeid: number) => ({
-    ...{ id: `node/${name}`, type: 'node' as const, name, ip, level: '', nodeid },
-    ...{ local: name === settings.node ? 1 : 0, online: peers.isOnline(name) ? 1 : 0 },
+    id: `node/${name}`,
+    type: 'node' as const,
+    name,
+    ip,
+    level: '',
+    nodeid,
+    local: name === settings.node ? 1 : 0,
+    online: peers.isOnline(name) ? 1 : 0,
   });
   const { members } = membership;
   if (!members) return [row(settings.node, nodeAddress(settings), 0)];
   const nodes = Object.entries(members.nodes);
   const cluster = {
-    ...{ id: 'cluster', type: 'cluster' as const, name: members.name, version: members.version },
-    ...{ nodes: nodes.length, quorate: (await quorum.hasQuorum()) ? 1 : 0 },
+    id: 'cluster',
+    type: 'cluster' as const,
+    name: members.name,
+    version: members.version,
+    nodes: nodes.length,
+    quorate: (await quorum.hasQuorum()) ? 1 : 0,
   };
   return [cluster, ...nodes.map(([name, { address, id }]) => row(name, address, id))];
 }

@@ -107,7 +107,9 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
           readonly disable?: 0 | 1;
         };
         return {
-          ...{ name, type, origin: originOf(one) },
+          name,
+          type,
+          origin: originOf(one),
           ...(comment === undefined ? {} : { comment }),
           ...(disable === undefined ? {} : { disable }),
         };
@@ -117,7 +119,9 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
   table.on(notificationTest, async ({ name }) => {
     const target = requireSection(store, undefined, name);
     await sendEvent(store, target, {
-      ...{ severity: 'info', time: Date.now(), fields: { type: 'test', hostname: settings.node } },
+      severity: 'info',
+      time: Date.now(),
+      fields: { type: 'test', hostname: settings.node },
       subject: 'Test notification',
       text: `This is a test of the notification target '${name}', sent by node '${settings.node}'.\n`,
     });

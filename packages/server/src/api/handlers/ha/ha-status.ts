@@ -72,7 +72,8 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
       node,
       quorate: result.quorate ? (1 as const) : (0 as const),
       guests: result.guests.map(({ sid, reason, ...rest }) => ({
-        ...{ ...guestOf(sid), ...rest },
+        ...guestOf(sid),
+        ...rest,
         ...withTexts({ reason }),
       })),
       nodes: [...result.memory].map(([name, memory]) => ({ node: name, memory })),
@@ -84,7 +85,10 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
     return {
       imbalance,
       moves: moves.map(({ sid, from, to, imbalance: after }) => ({
-        ...{ ...guestOf(sid), node: from, target: to, imbalance: after },
+        ...guestOf(sid),
+        node: from,
+        target: to,
+        imbalance: after,
         managed: managed.has(sid) ? (1 as const) : (0 as const),
       })),
     };
@@ -96,8 +100,11 @@ export function presentState(services: DaemonServices): Present {
   const { env } = services.ha;
   const { members } = services.membership;
   return {
-    ...{ configuration: env.configuration(), load: env.load(), nodes: env.nodes() },
-    ...{ managerStatus: env.managerStatus(), agents: agentsOf(services) },
+    configuration: env.configuration(),
+    load: env.load(),
+    nodes: env.nodes(),
+    managerStatus: env.managerStatus(),
+    agents: agentsOf(services),
     isQuorum(present) {
       const witness = members?.witness ? 1 : 0;
       return (present.length + witness) * 2 > env.nodes().length + witness;
@@ -120,8 +127,11 @@ function statusRows(services: DaemonServices): StatusRow[] {
   const manager = env.managerStatus()?.value;
   const hasQuorum = env.hasQuorum();
   const quorum: StatusRow = {
-    ...{ id: 'quorum', type: 'quorum', node: env.node },
-    ...{ status: hasQuorum ? 'OK' : 'No quorum on node!', quorate: hasQuorum ? 1 : 0 },
+    id: 'quorum',
+    type: 'quorum',
+    node: env.node,
+    status: hasQuorum ? 'OK' : 'No quorum on node!',
+    quorate: hasQuorum ? 1 : 0,
   };
   if (!manager) return [quorum, ...serviceRows(services, undefined)];
   return [
@@ -136,7 +146,10 @@ function statusRows(services: DaemonServices): StatusRow[] {
 function masterRow({ ha }: DaemonServices, { master_node: node, timestamp }: ManagerStatus): StatusRow {
   const isActive = ha.env.date() - timestamp < staleAfter;
   return {
-    ...{ id: 'master', type: 'master', node, timestamp },
+    id: 'master',
+    type: 'master',
+    node,
+    timestamp,
     status: `${node} (${isActive ? 'active' : 'old timestamp - dead?'}, ${timeText(timestamp)})`,
   };
 }
@@ -148,7 +161,11 @@ function fencingRow(
   const isInUse = Object.values(service_status).some(({ state }) => state !== 'stopped');
   const state = disarm?.state ?? (isInUse ? 'armed' : 'standby');
   return {
-    ...{ id: 'fencing', type: 'fencing', node: node || ha.env.node, status: state, 'armed-state': state },
+    id: 'fencing',
+    type: 'fencing',
+    node: node || ha.env.node,
+    status: state,
+    'armed-state': state,
     ...(disarm ? { resource_mode: disarm.mode } : {}),
   };
 }
@@ -169,7 +186,10 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
     const word =
       agent === undefined ? 'unable to read lrm status' : isAlive ? state : 'old timestamp - dead?';
     return {
-      ...{ id: `lrm:${name}`, type: 'lrm', node: name, state: node_status[name] ?? 'unknown' },
+      id: `lrm:${name}`,
+      type: 'lrm',
+      node: name,
+      state: node_status[name] ?? 'unknown',
       status: agent ? `${name} (${word}, ${timeText(agent.timestamp)})` : `${name} (${word})`,
       ...(agent ? { timestamp: agent.timestamp } : {}),
     };
@@ -183,10 +203,18 @@ function serviceRows({ ha }: DaemonServices, manager: ManagerStatus | undefined)
     const node = status?.node ?? service.node ?? '';
     const state = shownState(service, manager);
     return {
-      ...{ id: `service:${sid}`, type: 'service', sid, node, state, status: `${sid} (${node}, ${state})` },
-      ...{ request_state: service.state, ...(status ? { crm_state: status.state } : {}) },
-      ...{ max_restart: maxRestart, max_relocate: maxRelocate },
-      ...{ failback: failback ? 1 : 0, 'auto-rebalance': autoRebalance ? 1 : 0 },
+      id: `service:${sid}`,
+      type: 'service',
+      sid,
+      node,
+      state,
+      status: `${sid} (${node}, ${state})`,
+      request_state: service.state,
+      ...(status ? { crm_state: status.state } : {}),
+      max_restart: maxRestart,
+      max_relocate: maxRelocate,
+      failback: failback ? 1 : 0,
+      'auto-rebalance': autoRebalance ? 1 : 0,
     };
   });
 }

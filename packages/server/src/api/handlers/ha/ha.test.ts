@@ -82,7 +82,10 @@ it('writes resources in the public format, and finds the type of a guest', async
 it('says which rules have no effect, and removes a resource from rules', async () => {
   await call(haResourceCreate, { sid: '100' });
   await call(haRuleCreate, {
-    ...{ rule: 'apart', type: 'resource-affinity', resources: 'vm:100,ct:101', affinity: 'negative' },
+    rule: 'apart',
+    type: 'resource-affinity',
+    resources: 'vm:100,ct:101',
+    affinity: 'negative',
   });
   await call(haRuleCreate, {
     rule: 'one',
@@ -102,7 +105,11 @@ it('says which rules have no effect, and removes a resource from rules', async (
 it('hands commands to the manager, unless a rule forbids them', async () => {
   await call(haResourceCreate, { sid: '100' });
   await call(haRuleCreate, {
-    ...{ rule: 'here', type: 'node-affinity', resources: 'vm:100', nodes: 'pve1,pve2', strict: true },
+    rule: 'here',
+    type: 'node-affinity',
+    resources: 'vm:100',
+    nodes: 'pve1,pve2',
+    strict: true,
   });
   const blocked = await call(haMigrate, { sid: '100', node: 'pve3' });
   expect(blocked['blocking-resources']).toEqual([{ sid: 'vm:100', cause: 'node-affinity' }]);
@@ -116,7 +123,8 @@ it('hands commands to the manager, unless a rule forbids them', async () => {
 it('shows the state as ha-manager prints it', async () => {
   await call(haResourceCreate, { sid: '100' });
   manager = {
-    ...{ master_node: 'pve2', timestamp: 1_800_000_000 },
+    master_node: 'pve2',
+    timestamp: 1_800_000_000,
     node_status: { pve1: 'online', pve2: 'online', pve3: 'maintenance' },
     service_status: { 'vm:100': { state: 'started', node: 'pve1', uid: 'a', running: 1 } },
   };

@@ -113,7 +113,8 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
       const kind = method === haMigrate ? 'migrate' : 'relocate';
       if (blocking.length === 0) await queueCommands(store, [{ kind, sid, node }], call.user);
       return {
-        ...{ sid, 'requested-node': node },
+        sid,
+        'requested-node': node,
         ...(companions.length === 0 ? {} : { 'comigrated-resources': [...companions] }),
         ...(blocking.length === 0 ? {} : { 'blocking-resources': [...blocking] }),
       };
@@ -127,9 +128,14 @@ const stateValues = <O extends { readonly state?: string }>(options: O): O =>
 function resourceRow(service: ServiceConfig, digest: string): ResultOf<typeof haResource> {
   const { sid, state, maxRestart, maxRelocate, failback, autoRebalance, group, comment } = service;
   return {
-    ...{ sid, type: sid.startsWith('ct:') ? 'ct' : 'vm', state, digest },
-    ...{ max_restart: maxRestart, max_relocate: maxRelocate },
-    ...{ failback: failback ? 1 : 0, 'auto-rebalance': autoRebalance ? 1 : 0 },
+    sid,
+    type: sid.startsWith('ct:') ? 'ct' : 'vm',
+    state,
+    digest,
+    max_restart: maxRestart,
+    max_relocate: maxRelocate,
+    failback: failback ? 1 : 0,
+    'auto-rebalance': autoRebalance ? 1 : 0,
     ...(group === undefined ? {} : { group }),
     ...(comment === undefined ? {} : { comment }),
   };
@@ -159,7 +165,8 @@ function ruleHandlers(table: HandlerTable, services: DaemonServices): void {
     );
     const digest = rulesDigest(store);
     return rules.map((rule) => ({
-      ...{ ...ruleRow(rule), digest },
+      ...ruleRow(rule),
+      digest,
       ...withTexts({ problem: problems.get(rule.id) }),
     }));
   };
@@ -218,7 +225,9 @@ function demandRule(
 function ruleRow(rule: Rule) {
   const { id, type, resources, disabled, comment } = rule;
   return {
-    ...{ rule: id, type, resources: resources.join(',') },
+    rule: id,
+    type,
+    resources: resources.join(','),
     ...(rule.type === 'node-affinity'
       ? { nodes: nodesText(rule.nodes), strict: rule.strict ? (1 as const) : (0 as const) }
       : {}),
@@ -264,7 +273,10 @@ function groupRow(section: Section, digest: string): ResultOf<typeof haGroup> {
   const comment = sectionValue(section, 'comment');
   const has = (key: string) => isOn(sectionValue(section, key) ?? '0');
   return {
-    ...{ group: section.id, type: 'group', nodes: sectionValue(section, 'nodes') ?? '', digest },
+    group: section.id,
+    type: 'group',
+    nodes: sectionValue(section, 'nodes') ?? '',
+    digest,
     ...(has('restricted') ? { restricted: 1 } : {}),
     ...(has('nofailback') ? { nofailback: 1 } : {}),
     ...(comment === undefined ? {} : { comment }),

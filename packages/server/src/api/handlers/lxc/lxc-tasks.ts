@@ -99,7 +99,8 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
       const sshKeys = keysOf(params);
       const ignoresErrors = params['ignore-unpack-errors'];
       const unpackingTo = (places: readonly string[]) => ({
-        ...{ ignoresErrors, pace: paceOf(services, params.bwlimit, places, task) },
+        ignoresErrors,
+        pace: paceOf(services, params.bwlimit, places, task),
       });
       if (params.restore) {
         const keepReplaced = params['keep-replaced'];

@@ -163,7 +163,12 @@ function withOptions(section: Section, options: Readonly<Record<string, unknown>
 function jobRow(job: ReplicationJob): ResultOf<typeof replicationRead> {
   const { id, vmid, target, source, schedule, rate, isDisabled, removal, comment } = job;
   return {
-    ...{ id, type: 'local' as const, guest: vmid, jobnum: Number(id.split('-')[1]), target, schedule },
+    id,
+    type: 'local' as const,
+    guest: vmid,
+    jobnum: Number(id.split('-')[1]),
+    target,
+    schedule,
     ...(source === undefined ? {} : { source }),
     ...(rate === undefined ? {} : { rate }),
     ...(isDisabled ? { disable: 1 as const } : {}),
@@ -183,8 +188,11 @@ function statusRow(
   const active = rows.find((one) => one.id === job.id);
   return {
     ...jobRow(job),
-    ...{ vmtype: guestOwner(store, job.vmid)?.type ?? 'qemu', last_sync: lastSync, last_try: lastTry },
-    ...{ duration, fail_count: failures },
+    vmtype: guestOwner(store, job.vmid)?.type ?? 'qemu',
+    last_sync: lastSync,
+    last_try: lastTry,
+    duration,
+    fail_count: failures,
     ...(next === undefined ? {} : { next_sync: Math.floor(next / 1000) }),
     ...(error === undefined ? {} : { error }),
     ...(texts ? { texts } : {}),

@@ -30,23 +30,39 @@ beforeAll(async () => {
   pci('0000:00:00.0', { class: '0x060000', vendor: '0x8086', device: '0x1237' });
   pci('0000:00:02.0', { class: '0x020000', vendor: '0x8086', device: '0x100e' });
   const card = {
-    ...{ class: '0x030200', vendor: '0x10de', device: '0x1bb3' },
-    ...{ subsystem_vendor: '0x10de', subsystem_device: '0x11d8' },
+    class: '0x030200',
+    vendor: '0x10de',
+    device: '0x1bb3',
+    subsystem_vendor: '0x10de',
+    subsystem_device: '0x11d8',
   };
   pci(vgpu, card, 14);
   const type = join(sys, 'bus/pci/devices', vgpu, 'mdev_supported_types');
   files(join(type, 'nvidia-63'), {
-    ...{ name: 'GRID P4-1Q', available_instances: '8' },
+    name: 'GRID P4-1Q',
+    available_instances: '8',
     description: 'num_heads=4, frl_config=60',
   });
   const usb = join(sys, 'bus/usb/devices');
   files(join(usb, 'usb1'), {
-    ...{ idVendor: '1d6b', idProduct: '0002', busnum: '1', devnum: '1', bDeviceClass: '09', speed: '480' },
-    ...{ manufacturer: 'Linux xhci-hcd', product: 'xHCI Host Controller' },
+    idVendor: '1d6b',
+    idProduct: '0002',
+    busnum: '1',
+    devnum: '1',
+    bDeviceClass: '09',
+    speed: '480',
+    manufacturer: 'Linux xhci-hcd',
+    product: 'xHCI Host Controller',
   });
   files(join(usb, '1-2.3'), {
-    ...{ idVendor: '046d', idProduct: 'c52b', busnum: '1', devnum: '7', bDeviceClass: '00', speed: '12' },
-    ...{ product: 'Receiver', serial: 'A1' },
+    idVendor: '046d',
+    idProduct: 'c52b',
+    busnum: '1',
+    devnum: '7',
+    bDeviceClass: '00',
+    speed: '12',
+    product: 'Receiver',
+    serial: 'A1',
   });
   // An interface of a device, which is no device.
   files(join(usb, '1-2.3:1.0'), { bInterfaceClass: '03' });
@@ -95,12 +111,29 @@ describe('PCI', () => {
 it('shows USB devices with their place, without interfaces', async () => {
   expect(await ask('nodes.hardware.usb')).toEqual([
     {
-      ...{ busnum: 1, devnum: 7, class: 0, level: 1, port: 3, vendid: '046d', prodid: 'c52b' },
-      ...{ speed: '12', usbpath: '2.3', product: 'Receiver', serial: 'A1' },
+      busnum: 1,
+      devnum: 7,
+      class: 0,
+      level: 1,
+      port: 3,
+      vendid: '046d',
+      prodid: 'c52b',
+      speed: '12',
+      usbpath: '2.3',
+      product: 'Receiver',
+      serial: 'A1',
     },
     {
-      ...{ busnum: 1, devnum: 1, class: 9, level: 0, port: 0, vendid: '1d6b', prodid: '0002', speed: '480' },
-      ...{ manufacturer: 'Linux xhci-hcd', product: 'xHCI Host Controller' },
+      busnum: 1,
+      devnum: 1,
+      class: 9,
+      level: 0,
+      port: 0,
+      vendid: '1d6b',
+      prodid: '0002',
+      speed: '480',
+      manufacturer: 'Linux xhci-hcd',
+      product: 'xHCI Host Controller',
     },
   ]);
 });

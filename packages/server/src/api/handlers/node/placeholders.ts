@@ -26,9 +26,12 @@ function certificateRows(chain: string) {
     const { fingerprint256, subject, issuer, validFrom, validTo, subjectAltName } = new X509Certificate(pem);
     const seconds = (date: string) => Math.floor(Date.parse(date) / 1000);
     return {
-      ...{ filename: fileNames[index] ?? `chain-${index}.pem`, fingerprint: fingerprint256 },
-      ...{ subject: oneLine(subject), issuer: oneLine(issuer) },
-      ...{ notbefore: seconds(validFrom), notafter: seconds(validTo) },
+      filename: fileNames[index] ?? `chain-${index}.pem`,
+      fingerprint: fingerprint256,
+      subject: oneLine(subject),
+      issuer: oneLine(issuer),
+      notbefore: seconds(validFrom),
+      notafter: seconds(validTo),
       san: (subjectAltName ?? '')
         .split(', ')
         .map((name) => name.replace(/^[^:]*:/, ''))

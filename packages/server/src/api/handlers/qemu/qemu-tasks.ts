@@ -238,7 +238,9 @@ function powerHandlers(table: HandlerTable, services: Services): void {
           services,
           params.vmid,
           {
-            ...{ skiplock: params.skiplock, machine: params.machine, timeout },
+            skiplock: params.skiplock,
+            machine: params.machine,
+            timeout,
             withoutQuorum: params['without-quorum'],
           },
           task,

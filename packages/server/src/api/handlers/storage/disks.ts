@@ -74,11 +74,18 @@ function listHandlers(table: HandlerTable): void {
     const { health, attributes, text, wearout } = await readSmart(disk);
     if (healthonly) return { health };
     const rows = attributes?.map((one) => ({
-      ...{ id: String(one.id), name: one.name, value: one.value, worst: one.worst, threshold: one.thresh },
-      ...{ fail: one.when_failed || '-', flags: one.flags.string, raw: one.raw.string },
+      id: String(one.id),
+      name: one.name,
+      value: one.value,
+      worst: one.worst,
+      threshold: one.thresh,
+      fail: one.when_failed || '-',
+      flags: one.flags.string,
+      raw: one.raw.string,
     }));
     return {
-      ...{ health, type: rows ? 'ata' : 'text' },
+      health,
+      type: rows ? 'ata' : 'text',
       ...(rows ? { attributes: rows } : { text: text ?? '' }),
       ...(wearout === undefined ? {} : { wearout }),
     };
@@ -92,7 +99,10 @@ function listHandlers(table: HandlerTable): void {
       lvmReport('pvs', ['pv_name', 'vg_name', 'pv_size', 'pv_free']),
     ]);
     const children = groups.map((group) => ({
-      ...{ name: group.vg_name, size: Number(group.vg_size), free: Number(group.vg_free), leaf: 0 as const },
+      name: group.vg_name,
+      size: Number(group.vg_size),
+      free: Number(group.vg_free),
+      leaf: 0 as const,
       lvcount: Number(group.lv_count),
       children: volumes
         .filter((row) => row.vg_name === group.vg_name)
@@ -113,7 +123,9 @@ function listHandlers(table: HandlerTable): void {
     return rows
       .filter((row) => row.lv_attr.startsWith('t'))
       .map((row) => ({
-        ...{ lv: row.lv_name, vg: row.vg_name, lv_size: Number(row.lv_size) },
+        lv: row.lv_name,
+        vg: row.vg_name,
+        lv_size: Number(row.lv_size),
         used: share(row.lv_size, row.data_percent),
         metadata_size: Number(row.lv_metadata_size),
         metadata_used: share(row.lv_metadata_size, row.metadata_percent),
@@ -123,8 +135,13 @@ function listHandlers(table: HandlerTable): void {
   table.on(disksZfsList, async () => {
     const rows = await zfsRows('zpool', ['name', 'size', 'free', 'alloc', 'frag', 'dedup', 'health']);
     return rows.map(({ name, size, free, alloc, frag, dedup, health }) => ({
-      ...{ name, size: Number(size), free: Number(free), alloc: Number(alloc) },
-      ...{ frag: Number(frag) || 0, dedup: Number.parseFloat(dedup), health },
+      name,
+      size: Number(size),
+      free: Number(free),
+      alloc: Number(alloc),
+      frag: Number(frag) || 0,
+      dedup: Number.parseFloat(dedup),
+      health,
     }));
   });
 
@@ -140,15 +157,14 @@ const healthOf = (path: string): Promise<SmartState> => readSmart(path).catch(()
 function showDisk({ path, kind, gpt, mounted, usage, osds, ...facts }: Disk, smart: SmartState | undefined) {
   return {
     ...facts,
-    ...{
-      devpath: path,
-      type: kind,
-      gpt: gpt ? (1 as const) : (0 as const),
-      mounted: mounted ? (1 as const) : (0 as const),
-    },
+    devpath: path,
+    type: kind,
+    gpt: gpt ? (1 as const) : (0 as const),
+    mounted: mounted ? (1 as const) : (0 as const),
     ...(usage.length > 0 ? { usage: usage.join(', ') } : {}),
     ...(smart ? { health: smart.health, wearout: smart.wearout ?? 'N/A' } : {}),
-    ...{ osdid: osds[0] ?? -1, 'osdid-list': osds.length > 0 ? [...osds] : null },
+    osdid: osds[0] ?? -1,
+    'osdid-list': osds.length > 0 ? [...osds] : null,
   };
 }
 

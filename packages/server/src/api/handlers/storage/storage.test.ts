@@ -292,7 +292,8 @@ describe('volumes', () => {
       104: 'scsi0: other:104/vm-104-disk-0.raw\n',
     };
     const documents = Object.entries(texts).map(([vmid, text]) => ({
-      ...{ path: `nodes/pve1/qemu-server/${vmid}.conf`, text },
+      path: `nodes/pve1/qemu-server/${vmid}.conf`,
+      text,
     }));
     await bed.services.store.commit([], documents);
     const orphans = rows((await bed.call('GET', content)).data).filter((row) => row.orphaned === 1);

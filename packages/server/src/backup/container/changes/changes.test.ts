@@ -96,7 +96,10 @@ async function backUp(
   const stored = await datastore.open(backup.name);
   const content = (writer: StreamWriter) => new StoredStream(stored, writer.index).read(0, writer.index.size);
   return {
-    ...{ name: backup.name, stored: files.stored, bytes: await content(files), listed: await content(list) },
+    name: backup.name,
+    stored: files.stored,
+    bytes: await content(files),
+    listed: await content(list),
     read: (await readFile(join(chosen, namesFile), 'utf8')).split('\0').filter(Boolean),
   };
 }

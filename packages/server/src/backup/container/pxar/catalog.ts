@@ -7,8 +7,13 @@ import type { FileEntry, FileType } from './file-entry.ts';
 const magic = Buffer.from('91fd60f9c46758d5', 'hex');
 
 const letters: Readonly<Record<FileType, string>> = {
-  ...{ folder: 'd', file: 'f', symlink: 'l', hardlink: 'h' },
-  ...{ block: 'b', character: 'c', fifo: 'p' },
+  folder: 'd',
+  file: 'f',
+  symlink: 'l',
+  hardlink: 'h',
+  block: 'b',
+  character: 'c',
+  fifo: 'p',
 };
 
 interface ListedFolder {

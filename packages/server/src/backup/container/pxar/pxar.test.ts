@@ -23,7 +23,15 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true }));
 
 const facts = (path: string, type: FileEntry['type'], mode: number, size = 0): FileEntry => ({
-  ...{ path, type, mode, size, uid: 0, gid: 0, link: '', device: { major: 0, minor: 0 }, xattrs: new Map() },
+  path,
+  type,
+  mode,
+  size,
+  uid: 0,
+  gid: 0,
+  link: '',
+  device: { major: 0, minor: 0 },
+  xattrs: new Map(),
   time: { seconds: 1_700_000_000, nanoseconds: 0 },
 });
 

@@ -139,7 +139,13 @@ class FileBuilder {
     const type = this.kind ?? (fileTypes.get(mode & 0o170000) as FileType | 'socket' | undefined);
     if (type === undefined) throw new Error('the archive has a file of an unknown type');
     return {
-      ...{ path, type: type === 'socket' ? 'fifo' : type, mode: mode & 0o7777, size, link, device, xattrs },
+      path,
+      type: type === 'socket' ? 'fifo' : type,
+      mode: mode & 0o7777,
+      size,
+      link,
+      device,
+      xattrs,
       ...this.facts,
       ...this.acl.texts(mode),
     };

@@ -7,8 +7,15 @@ const block = 512;
 const longestHeader = 16 * 1024 ** 2;
 
 const types: Readonly<Record<string, FileType>> = {
-  ...{ '0': 'file', '\0': 'file', '1': 'hardlink', '2': 'symlink', '3': 'character' },
-  ...{ '4': 'block', '5': 'folder', '6': 'fifo', '7': 'file' },
+  '0': 'file',
+  '\0': 'file',
+  '1': 'hardlink',
+  '2': 'symlink',
+  '3': 'character',
+  '4': 'block',
+  '5': 'folder',
+  '6': 'fifo',
+  '7': 'file',
 };
 
 export interface TarMember {

@@ -3,8 +3,13 @@ import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 
 const block = 512;
 const kinds: Readonly<Record<FileType, string>> = {
-  ...{ file: '0', hardlink: '1', symlink: '2', character: '3' },
-  ...{ block: '4', folder: '5', fifo: '6' },
+  file: '0',
+  hardlink: '1',
+  symlink: '2',
+  character: '3',
+  block: '4',
+  folder: '5',
+  fifo: '6',
 };
 
 /** What stands in front of a file's data. `ranges`: where it has some; whole without holes. */

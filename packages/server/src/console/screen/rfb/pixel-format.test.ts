@@ -8,8 +8,15 @@ import {
 } from './pixel-format.ts';
 
 const rgb565: PixelFormat = {
-  ...{ bitsPerPixel: 16, depth: 16, bigEndian: true },
-  ...{ redMax: 31, greenMax: 63, blueMax: 31, redShift: 11, greenShift: 5, blueShift: 0 },
+  bitsPerPixel: 16,
+  depth: 16,
+  bigEndian: true,
+  redMax: 31,
+  greenMax: 63,
+  blueMax: 31,
+  redShift: 11,
+  greenShift: 5,
+  blueShift: 0,
 };
 const bytes = (format: PixelFormat, colour: number, compact = false) =>
   new PixelWriter(format, compact).bytesOf(colour).toString('hex');

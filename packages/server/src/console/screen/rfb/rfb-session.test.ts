@@ -20,7 +20,10 @@ function open(width = 200, height = 100) {
   const sizes: number[][] = [];
   const input: string[] = [];
   const screen = new TerminalScreen({
-    ...{ name: 'CT 100', width, height, font },
+    name: 'CT 100',
+    width,
+    height,
+    font,
     onInput: (text) => input.push(text),
     onResize: (columns, rows) => sizes.push([columns, rows]),
   });

@@ -93,7 +93,8 @@ async function fill(
     const { program } = await unpackTemplate({
       archive,
       ...(content ? { content } : {}),
-      ...{ pace, ignoresErrors },
+      pace,
+      ignoresErrors,
       // The configuration that backups carry.
       exclude: restores ? ['./etc/vzdump', 'etc/vzdump'] : [],
       root,
@@ -113,7 +114,12 @@ async function fill(
     const config = requireLxcConfig(values, vmid);
     const { password, sshKeys } = options;
     await setUpInside({
-      ...{ vmid, root, ids, config, password, sshKeys },
+      vmid,
+      root,
+      ids,
+      config,
+      password,
+      sshKeys,
       made: 'new',
       log: (line) => context.log(line),
       onNoLogin: () => context.log(noLogin(vmid)),

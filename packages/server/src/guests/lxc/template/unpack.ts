@@ -200,7 +200,9 @@ async function unpackTree(
     const args = [...unpacker(compression), ...tarOptions, ...excluded];
     await withLinePipe(names, (stdout) =>
       runInRoot({ root, ids, memory }, '/usr/bin/tar', args, {
-        ...{ stdin: file, stdout, mustWait: options.mustWait },
+        stdin: file,
+        stdout,
+        mustWait: options.mustWait,
         signal: signal ? AbortSignal.any([signal, stopped.signal]) : stopped.signal,
         onLine: see,
       }),

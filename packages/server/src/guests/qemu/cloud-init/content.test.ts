@@ -199,12 +199,19 @@ ${mac1}`;
       ],
       networks: [
         {
-          ...{ id: 'net0-0', link: 'net0', type: 'ipv4', ip_address: '192.0.2.5', netmask: '255.255.254.0' },
+          id: 'net0-0',
+          link: 'net0',
+          type: 'ipv4',
+          ip_address: '192.0.2.5',
+          netmask: '255.255.254.0',
           gateway: '192.0.2.1',
           routes: [{ network: '0.0.0.0', netmask: '0.0.0.0', gateway: '192.0.2.1' }],
         },
         {
-          ...{ id: 'net0-1', link: 'net0', type: 'ipv6', ip_address: '2001:db8::5' },
+          id: 'net0-1',
+          link: 'net0',
+          type: 'ipv6',
+          ip_address: '2001:db8::5',
           netmask: 'ffff:ffff:ffff:ff00::',
           gateway: '2001:db8::1',
           routes: [{ network: '::', netmask: '::', gateway: '2001:db8::1' }],

@@ -61,7 +61,10 @@ export async function makeCloudInitDrive(
   const name = volumeName(driver, vmid, 'cloudinit', format);
   try {
     const file = await services.storage.allocate(storage, {
-      ...{ vmid, format, size: imageBytes, name },
+      vmid,
+      format,
+      size: imageBytes,
+      name,
       onStaged: (path) => context.undo(stagedFileUndo, { path }),
       onPlaced: (volid) => {
         context.undo('volume.remove', { volid });

@@ -52,8 +52,12 @@ function addresses6({ ip6, mac, gateway6 }: CloudInitNetDevice): Record<string, 
   if (ip6 === 'auto') return { AUTO6: 'YES', IP6_METHOD: 'auto' };
   const { address, prefix } = withPrefix(ip6);
   return {
-    ...{ IP6: address, MASK6: prefix, IP6_PREFIX_LENGTH: prefix, MAC6: mac },
-    ...{ GATEWAY6: gateway6, IP6_GATEWAY: gateway6 },
+    IP6: address,
+    MASK6: prefix,
+    IP6_PREFIX_LENGTH: prefix,
+    MAC6: mac,
+    GATEWAY6: gateway6,
+    IP6_GATEWAY: gateway6,
   };
 }
 

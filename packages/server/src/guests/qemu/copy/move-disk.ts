@@ -96,8 +96,12 @@ async function moveLive(
     if (status === 'running') task.undo(resumeUndo, { vmid });
     const undo = (volid: string) =>
       task.undo(settleMoveUndo, {
-        ...{ vmid, disk: key, from: source.volid, volid },
-        ...{ job: mirror.job, nodes: mirror.nodes.join(' ') },
+        vmid,
+        disk: key,
+        from: source.volid,
+        volid,
+        job: mirror.job,
+        nodes: mirror.nodes.join(' '),
       });
     const target = await makeTarget(services, copy, vmid, task, undo);
     await addDiskKey(services, qmp, target.volid);

@@ -21,7 +21,9 @@ export async function followRelease(services: GuestServices, vmid: number, devic
   };
   const line = (text: AnyText) => log.info({ vmid, device }, String(text));
   const context: ChangeContext = {
-    ...{ log: line, warn: line, undo: () => {} },
+    log: line,
+    warn: line,
+    undo: () => {},
     signal: new AbortController().signal,
   };
   try {

@@ -8,7 +8,9 @@ import { BlockErrors, hasRoomAgain, keyOfDevice } from './io-errors.ts';
 
 const mib = 1024 * 1024;
 const event = (data: Record<string, string | boolean>, time = Date.now()) => ({
-  ...{ event: 'BLOCK_IO_ERROR', data, time },
+  event: 'BLOCK_IO_ERROR',
+  data,
+  time,
 });
 const full = {
   'node-name': 'drive-scsi0',

@@ -75,7 +75,9 @@ export async function failingDisks(
     const key = keyOfDevice(qdev);
     if (key === undefined || status === 'ok' || found.get(key)?.paused) continue;
     found.set(key, {
-      ...{ operation: 'write', reason: 'input/output error', paused: true },
+      operation: 'write',
+      reason: 'input/output error',
+      paused: true,
       noSpace: status === 'nospace',
     });
   }

@@ -130,7 +130,11 @@ async function authority(paths: DataPaths): Promise<string> {
 async function launch(start: GuestStart, state: string, version: string): Promise<void> {
   const { tpm: socket, tpmPid } = qemuRunPaths(start.services.paths, start.vmid);
   await startHelper(start, {
-    ...{ program: swtpmProgram, socket, pidFile: tpmPid, account: start.user, failure: tpmError },
+    program: swtpmProgram,
+    socket,
+    pidFile: tpmPid,
+    account: start.user,
+    failure: tpmError,
     args: [
       ...['socket', ...(version === 'v2.0' ? ['--tpm2'] : [])],
       ...['--tpmstate', `backend-uri=file://${state}`, '--ctrl', `type=unixio,path=${socket},mode=0600`],

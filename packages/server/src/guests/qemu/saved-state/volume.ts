@@ -98,7 +98,11 @@ export async function makeStateVolume(
   const onStaged = (path: string) => context.undo(stagedFileUndo, { path });
   const allocate = (name: string) =>
     services.storage.allocate(storage, {
-      ...{ vmid, format: 'raw', size, onStaged, onPlaced },
+      vmid,
+      format: 'raw',
+      size,
+      onStaged,
+      onPlaced,
       name: volumeName(driver, vmid, `state-${name}`, 'raw'),
     });
   const volid = await underFreeName(purpose, allocate);

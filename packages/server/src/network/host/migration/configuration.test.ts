@@ -2,12 +2,18 @@ import { expect, test } from 'vitest';
 import { configurationOf, type KernelLink } from './configuration.ts';
 
 const link = (ifname: string, more: Partial<KernelLink> = {}): KernelLink => ({
-  ...{ ifname, link_type: 'ether', mtu: 1500, flags: ['UP'] },
+  ifname,
+  link_type: 'ether',
+  mtu: 1500,
+  flags: ['UP'],
   ...more,
 });
 const address = (local: string, prefixlen: number, more = {}) => ({
-  ...{ family: local.includes(':') ? ('inet6' as const) : ('inet' as const), local, prefixlen },
-  ...{ scope: 'global', ...more },
+  family: local.includes(':') ? ('inet6' as const) : ('inet' as const),
+  local,
+  prefixlen,
+  scope: 'global',
+  ...more,
 });
 
 test('the state of the kernel becomes a configuration of the same meaning', () => {

@@ -65,7 +65,8 @@ export async function draftMigration(): Promise<void> {
   const before = readTextIfPresent(interfacesPath());
   const resolvLink = linkAt(systemFile('resolv.conf'));
   await writeMigration({
-    ...{ manager, services: await activeServices(manager) },
+    manager,
+    services: await activeServices(manager),
     ...(before === undefined ? {} : { before }),
     ...(resolvLink === undefined ? {} : { resolvLink }),
   });

@@ -61,7 +61,8 @@ export class ServerDatastore implements Datastore {
     const last = (await this.list(wish.vmid)).filter(({ type }) => type === wish.type).at(-1);
     const own = { ...wish, time: Math.max(wish.time, (last?.time ?? 0) + 1) };
     const session = await ServerSession.open(this.api, 'backup', {
-      ...{ store: this.options.store, ns: this.options.namespace },
+      store: this.options.store,
+      ns: this.options.namespace,
       ...snapshotQuery(own),
     });
     return new NewServerBackup(session, own, this.options.key, last?.name);
@@ -174,7 +175,9 @@ export class ServerDatastore implements Datastore {
 }
 
 const snapshotQuery = ({ type, vmid, time }: NewBackupWish) => ({
-  ...{ 'backup-type': type, 'backup-id': vmid, 'backup-time': time },
+  'backup-type': type,
+  'backup-id': vmid,
+  'backup-time': time,
 });
 
 /** Backups of hosts, and of ids that no guest here can have, are left out. */
@@ -186,7 +189,10 @@ function infoOf(one: ListedSnapshot): SnapshotInfo[] {
   if (!parts || size === undefined) return [];
   return [
     {
-      ...{ ...parts, name, size, protected: one.protected === true },
+      ...parts,
+      name,
+      size,
+      protected: one.protected === true,
       ...(comment ? { notes: comment } : {}),
       ...(one.verification?.state ? { verified: one.verification.state } : {}),
       ...(fingerprint ? { encrypted: fingerprint } : {}),

@@ -453,7 +453,10 @@ const changeManifest = (snapshot: Snapshot, facts: { notes: unknown }) =>
   void notes.set(snapshot, facts.notes);
 
 const listed = (one: Snapshot) => ({
-  ...{ 'backup-type': one.type, 'backup-id': one.id, 'backup-time': one.time, protected: one.protected },
+  'backup-type': one.type,
+  'backup-id': one.id,
+  'backup-time': one.time,
+  protected: one.protected,
   ...(one.finished ? { size: [...one.files.values()].reduce((sum, file) => sum + file.length, 0) } : {}),
   ...(notes.has(one) ? { comment: notes.get(one) } : {}),
   ...(keys.get(one) === undefined ? {} : { fingerprint: keys.get(one) }),

@@ -71,7 +71,9 @@ export class BucketDatastore implements Datastore {
     const { files } = await this.manifest(name);
     const path = (file: string) => `${name}/${file}`;
     return {
-      ...{ name, files, ...(key ? { key } : {}) },
+      name,
+      files,
+      ...(key ? { key } : {}),
       blob: async (file) => {
         const blob = await this.get(path(`${file}.blob`));
         return blob && decodeBlob(blob, key);

@@ -147,7 +147,10 @@ export class S3Client implements ObjectStore {
     const send = this.url.protocol === 'https:' ? httpsRequest : httpRequest;
     return new Promise((resolve, reject) => {
       const sent = send({
-        ...{ host: host.replace(/^\[|\]$/g, ''), port, method, agent: this.agent },
+        host: host.replace(/^\[|\]$/g, ''),
+        port,
+        method,
+        agent: this.agent,
         path: search === '' ? path : `${path}?${search}`,
         headers: { ...this.signed(method, path, search, body), 'Content-Length': String(body.length) },
         timeout: answerWithin,

@@ -45,7 +45,13 @@ export class DirDatastore extends FolderDatastore {
 }
 
 export const volumeOf = ({ name, type, vmid, time, size, notes, ...info }: SnapshotInfo): VolumeInfo => ({
-  ...{ name: prefix + name, content: 'backup', format: `pbs-${type}`, size, used: size, vmid, ctime: time },
+  name: prefix + name,
+  content: 'backup',
+  format: `pbs-${type}`,
+  size,
+  used: size,
+  vmid,
+  ctime: time,
   ...(notes === undefined ? {} : { notes }),
   ...(info.protected ? { protected: true } : {}),
   ...(info.verified === undefined ? {} : { verified: info.verified }),

@@ -56,7 +56,9 @@ export class VolumeLayers implements LayerStore {
       const header = await readImageHeader(own, 'qcow2');
       if (!header) throw damaged(own);
       layers.push({
-        ...{ path: own, size: header.virtualSize, born: Number(born) },
+        path: own,
+        size: header.virtualSize,
+        born: Number(born),
         ...(snapshot === undefined ? {} : { snapshot }),
         ...(header.backingFile === undefined ? {} : { backing: header.backingFile }),
       });

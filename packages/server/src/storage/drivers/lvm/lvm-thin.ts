@@ -31,10 +31,19 @@ class ThinPool extends VolumeGroup {
     this.pool = config.properties.thinpool ?? '';
     this.snapshots = new ThinSnapshots(this);
     this.capabilities = {
-      ...{ imageFormats: ['raw'], localPath: true, shared: false, snapshot: ['raw'] },
-      ...{ liveSnapshot: 'storage', rollbackToNewestOnly: false },
-      ...{ linkedClone: ['raw'], snapshotClone: ['raw'], independentClones: ['raw'] },
-      ...{ resize: true, directIo: true, thin: true, incrementalSend: false },
+      imageFormats: ['raw'],
+      localPath: true,
+      shared: false,
+      snapshot: ['raw'],
+      liveSnapshot: 'storage',
+      rollbackToNewestOnly: false,
+      linkedClone: ['raw'],
+      snapshotClone: ['raw'],
+      independentClones: ['raw'],
+      resize: true,
+      directIo: true,
+      thin: true,
+      incrementalSend: false,
     };
   }
 

@@ -15,7 +15,8 @@ import { FolderProcess } from './network-process.ts';
 const point = '/dev/shm';
 const isMounted = (await readMounts()).some((mount) => mount.point === point);
 const config = (path: string) => ({
-  ...{ storage: 'nas', type: 'dir' },
+  storage: 'nas',
+  type: 'dir',
   properties: { path, is_mountpoint: 'yes', 'create-subdirs': '0' },
 });
 

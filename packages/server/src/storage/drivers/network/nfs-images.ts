@@ -51,10 +51,22 @@ const answerLimit = 5000;
 
 class NfsImages implements StorageDriver {
   readonly capabilities: StorageCapabilities = {
-    ...{ content: ['images'], imageFormats: ['qcow2', 'raw', 'luks'], flatNames: false, localPath: false },
-    ...{ shared: true, snapshot: ['qcow2'], liveSnapshot: 'qemu', rollbackToNewestOnly: false },
-    ...{ linkedClone: [], snapshotClone: [], independentClones: [], resize: true, directIo: false },
-    ...{ thin: true, incrementalSend: false, attributes: [] },
+    content: ['images'],
+    imageFormats: ['qcow2', 'raw', 'luks'],
+    flatNames: false,
+    localPath: false,
+    shared: true,
+    snapshot: ['qcow2'],
+    liveSnapshot: 'qemu',
+    rollbackToNewestOnly: false,
+    linkedClone: [],
+    snapshotClone: [],
+    independentClones: [],
+    resize: true,
+    directIo: false,
+    thin: true,
+    incrementalSend: false,
+    attributes: [],
   };
   private readonly storage: string;
   private readonly server: string;
@@ -227,7 +239,12 @@ class NfsImages implements StorageDriver {
     const header =
       format === 'qcow2' ? await readImageHeaderOf(read, format).catch(() => undefined) : undefined;
     return {
-      ...{ name: formatImageName(image), content: 'images', format, used, vmid, ctime },
+      name: formatImageName(image),
+      content: 'images',
+      format,
+      used,
+      vmid,
+      ctime,
       size: header?.virtualSize ?? diskSizeIn(format, size),
     };
   }

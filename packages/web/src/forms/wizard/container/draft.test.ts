@@ -26,9 +26,19 @@ const ready: ContainerDraft = {
 describe('createParams', () => {
   it('makes a whole container of the defaults', () => {
     expect(createParams(ready)).toEqual({
-      ...{ node: 'pve1', vmid: '200', ostemplate: 'local:vztmpl/debian.tar.zst', hostname: 'web-1' },
-      ...{ unprivileged: '1', features: 'nesting=1', 'ssh-public-keys': key, rootfs: 'local:8' },
-      ...{ cores: '1', memory: '512', swap: '512', net0: 'name=eth0,bridge=vmbr0,ip=dhcp', start: '1' },
+      node: 'pve1',
+      vmid: '200',
+      ostemplate: 'local:vztmpl/debian.tar.zst',
+      hostname: 'web-1',
+      unprivileged: '1',
+      features: 'nesting=1',
+      'ssh-public-keys': key,
+      rootfs: 'local:8',
+      cores: '1',
+      memory: '512',
+      swap: '512',
+      net0: 'name=eth0,bridge=vmbr0,ip=dhcp',
+      start: '1',
     });
     expect(problemsOf(ready)).toEqual({});
   });
@@ -44,9 +54,19 @@ describe('createParams', () => {
       ],
       nics: [
         {
-          ...{ ...emptyNetDevice, bridge: 'vmbr0', hwaddr: 'bc:24:11:00:00:01', tag: '20', firewall: true },
-          ...{ rate: '12.5', mtu: '1400', ipMode: 'static', ip: '192.0.2.5/24', gw: '192.0.2.1' },
-          ...{ ip6Mode: 'static', ip6: '2001:db8::5/64', gw6: '2001:db8::1' },
+          ...emptyNetDevice,
+          bridge: 'vmbr0',
+          hwaddr: 'bc:24:11:00:00:01',
+          tag: '20',
+          firewall: true,
+          rate: '12.5',
+          mtu: '1400',
+          ipMode: 'static',
+          ip: '192.0.2.5/24',
+          gw: '192.0.2.1',
+          ip6Mode: 'static',
+          ip6: '2001:db8::5/64',
+          gw6: '2001:db8::1',
         },
         {
           ...emptyNetDevice,

@@ -33,7 +33,10 @@ export function RetentionSimulator() {
   const format = useFormat();
   const [hours, setHours] = useState('24');
   const [keep, setKeep] = useState<Readonly<Record<string, string>>>({
-    ...{ 'keep-last': '3', 'keep-daily': '7', 'keep-weekly': '4', 'keep-monthly': '6' },
+    'keep-last': '3',
+    'keep-daily': '7',
+    'keep-weekly': '4',
+    'keep-monthly': '6',
   });
   const [now] = useState(() => Date.now());
   const times = useMemo(() => {

@@ -46,11 +46,14 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
     const values =
       kind === 'nodes'
         ? {
-            ...{ ...base, type: 'node-affinity' as const, strict },
+            ...base,
+            type: 'node-affinity' as const,
+            strict,
             nodes: isSame ? (present?.nodes ?? list) : list,
           }
         : {
-            ...{ ...base, type: 'resource-affinity' as const },
+            ...base,
+            type: 'resource-affinity' as const,
             affinity: kind === 'together' ? ('positive' as const) : ('negative' as const),
           };
     await (present

@@ -15,8 +15,10 @@ import { useFormat } from '../../../util/use-format.ts';
 
 type Fate = ResultOf<typeof haWhatIf>['guests'][number];
 const tones: Readonly<Record<Fate['outcome'], Tone>> = {
-  ...{ recovered: 'good', moved: 'info' },
-  ...{ waiting: 'warn', lost: 'bad' },
+  recovered: 'good',
+  moved: 'info',
+  waiting: 'warn',
+  lost: 'bad',
 };
 
 const outcomeTexts = {

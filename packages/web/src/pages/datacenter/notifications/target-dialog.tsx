@@ -38,7 +38,12 @@ export function TargetDialog({ target, onClose }: Props) {
   const present = (data ?? {}) as Readonly<Record<string, unknown>>;
   const rule = rules.find((one) => one.name === everything);
   return (
-    <Form {...{ present, onClose }} {...(target ? { target } : {})} listening={rule ? targetsOf(rule) : []} />
+    <Form
+      present={present}
+      onClose={onClose}
+      {...(target ? { target } : {})}
+      listening={rule ? targetsOf(rule) : []}
+    />
   );
 }
 

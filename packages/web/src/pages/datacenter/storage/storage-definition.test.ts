@@ -36,7 +36,10 @@ it('sends what has changed, and deletes what is gone', () => {
     values: { server: 'new.example', options: 'vers=4.2' },
   };
   expect(changesOf('nfs', before, after)).toEqual({
-    ...{ content: 'images,iso,backup', server: 'new.example', options: 'vers=4.2', delete: 'disable' },
+    content: 'images,iso,backup',
+    server: 'new.example',
+    options: 'vers=4.2',
+    delete: 'disable',
   });
 });
 

@@ -50,7 +50,9 @@ function MigrateVm({ guest, onClose }: Props) {
       }
       move={(target, storage) =>
         api.call(qemuMigrate, {
-          ...{ node, vmid, target },
+          node,
+          vmid,
+          target,
           ...(data?.running ? { online: true } : {}),
           ...(disks.length > 0 ? { 'with-local-disks': true } : {}),
           ...(storage === sameStorage ? {} : { targetstorage: storage }),
@@ -81,7 +83,9 @@ function MigrateContainer({ guest, onClose }: Props) {
       }
       move={(target, storage) =>
         api.call(lxcMigrate, {
-          ...{ node, vmid, target },
+          node,
+          vmid,
+          target,
           ...(data?.running ? { restart: true } : {}),
           ...(storage === sameStorage ? {} : { 'target-storage': storage }),
         })

@@ -99,7 +99,9 @@ export default function RestoreDialog(props: {
           guest.type === 'lxc'
             ? await api.call(lxcCreate, { ...options, ...how, ostemplate: volume.volid, restore: true })
             : await api.call(qemuCreate, {
-                ...{ ...options, ...how, archive: volume.volid },
+                ...options,
+                ...how,
+                archive: volume.volid,
                 ...(canStartAtOnce && live ? { 'live-restore': true } : {}),
               });
         return follow(upid, `/${guest.type}/${id}/summary`);

@@ -32,7 +32,10 @@ export function snapshotRows(list: readonly Snapshot[]): SnapshotRow[] {
     seen.add(snapshot.name);
     const below = (children.get(snapshot.name) ?? []).filter((one) => !seen.has(one.name));
     rows.push({
-      ...{ snapshot, isCurrent: snapshot.name === currentName, lane, link },
+      snapshot,
+      isCurrent: snapshot.name === currentName,
+      lane,
+      link,
       hasChildren: below.length > 0,
     });
     const main = below.find((one) => onWay.has(one.name)) ?? below.at(-1);

@@ -76,7 +76,10 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
   const levels = levelsFor(chosen.length);
   const raidlevel = levels.includes(level) ? level : (levels[0] ?? 'single');
   const labels: Readonly<Record<StorageKind, string>> = {
-    ...{ lvmthin: 'LVM-thin', zfs: 'ZFS', directory: t('disks.directory'), lvm: 'LVM' },
+    lvmthin: 'LVM-thin',
+    zfs: 'ZFS',
+    directory: t('disks.directory'),
+    lvm: 'LVM',
   };
   const levelText = (one: RaidLevel, disks: number) =>
     disks === 0

@@ -51,21 +51,33 @@ export function poolsOf(lists: {
   const { zfs = [], thin = [], groups = [], directories = [] } = lists;
   return [
     ...zfs.map(({ name, size, alloc, health }) => ({
-      ...{ kind: 'zfs' as const, name, size, used: alloc, health, place: '' },
+      kind: 'zfs' as const,
+      name,
+      size,
+      used: alloc,
+      health,
+      place: '',
     })),
     ...thin.map(({ lv, vg, lv_size: size, used }) => ({
-      ...{ kind: 'lvmthin' as const, name: lv, group: vg, size, used, place: disksOf(groups, vg) },
+      kind: 'lvmthin' as const,
+      name: lv,
+      group: vg,
+      size,
+      used,
+      place: disksOf(groups, vg),
     })),
     ...groups.map(({ name, size, free, lvcount = 0 }) => ({
-      ...{ kind: 'lvm' as const, name, size, used: size - free, volumes: lvcount },
+      kind: 'lvm' as const,
+      name,
+      size,
+      used: size - free,
+      volumes: lvcount,
       place: disksOf(groups, name),
     })),
     ...directories.map(({ path, device }) => ({
-      ...{
-        kind: 'directory' as const,
-        name: path.slice(path.lastIndexOf('/') + 1),
-        place: `${path} (${device})`,
-      },
+      kind: 'directory' as const,
+      name: path.slice(path.lastIndexOf('/') + 1),
+      place: `${path} (${device})`,
     })),
   ];
 }
@@ -80,7 +92,10 @@ export function usePools(node: string) {
   const failed = all.find(({ error }) => error && !(error instanceof ApiError && error.code === 'state'));
   return {
     pools: poolsOf({
-      ...{ zfs: zfs.data, thin: thin.data, groups: lvm.data?.children, directories: directories.data },
+      zfs: zfs.data,
+      thin: thin.data,
+      groups: lvm.data?.children,
+      directories: directories.data,
     }),
     loaded: all.every(({ isPending }) => !isPending),
     error: failed?.error,

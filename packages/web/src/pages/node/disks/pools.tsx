@@ -36,7 +36,10 @@ export function Pools({ node }: NodeTabProps) {
   );
   if (!loaded) return <Loading />;
   const kinds: Readonly<Record<StorageKind, string>> = {
-    ...{ lvmthin: 'LVM-thin', zfs: 'ZFS', directory: t('storage.folder'), lvm: 'LVM' },
+    lvmthin: 'LVM-thin',
+    zfs: 'ZFS',
+    directory: t('storage.folder'),
+    lvm: 'LVM',
   };
   const columns: Column<DiskPool>[] = [
     { key: 'name', title: t('column.name'), sort: ({ name }) => name, render: ({ name }) => name },

@@ -162,7 +162,8 @@ function AddButtons({ onOpen }: { onOpen: (open: Open) => void }) {
   const typeText = useInterfaceType();
   const [open, setOpen] = useState(false);
   const entries = addable.map((type) => ({
-    ...{ key: type, label: typeText(type) },
+    key: type,
+    label: typeText(type),
     onClick: () => onOpen({ kind: 'add', type }),
   }));
   return (
