@@ -38,7 +38,7 @@ async function bundlePrograms({ folder, outdir }: CliBuild) {
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
     ...common,
-    entryPoints: { 'cli-yaml': join(folder, 'src/yaml-output.ts'), cli: join(folder, 'src/main.ts') },
+    entryPoints: { 'cli-yaml': join(folder, 'src/output/yaml-output.ts'), cli: join(folder, 'src/main.ts') },
     outdir,
     outExtension: { '.js': '.cjs' },
     minify: true,
