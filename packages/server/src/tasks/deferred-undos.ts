@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
-import { deferredPrefix, type NodeDb } from './node-db.ts';
+import type { NodeDb } from './node-db.ts';
 import { TaskLogWriter } from './task-log.ts';
 import type { TaskRow } from './tasks.ts';
-import { describeUndo, type UndoTable } from './undo.ts';
+import { deferredPrefix, describeUndo, type UndoTable } from './undo.ts';
 
 const retryIntervalMs = 2000;
 

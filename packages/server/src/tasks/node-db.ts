@@ -3,11 +3,13 @@
  * Losing its last moments in a power cut is no harm (tasks and locks end with the machine), so it does not wait
  * for the disk, unlike the config store.
  */
+
 import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
 import { isAlive } from '../host/process/procfs.ts';
 import { openSqlite, type SqliteDatabase, type SqliteStatement, type SqlValue } from '../host/sqlite.ts';
 import { KeptAnswers } from './idempotency-store.ts';
 import type { TaskFilter, TaskRow } from './tasks.ts';
+import { deferredPrefix } from './undo.ts';
 
 export interface UndoRecord {
   readonly name: string;
@@ -42,9 +44,6 @@ export interface LogLine {
 
 /** Begins the method name of a task that lives in the daemon, see TaskManager.inline. */
 export const inlinePrefix = 'inline.';
-
-/** Precedes the UPID of a deferred undo, so that the record survives when its task clears its undos. */
-export const deferredPrefix = 'deferred:';
 
 type Row = [
   ...[string, string, number, number, number, number | null, string, string, string, string | null],

@@ -11,12 +11,12 @@ import type { Logger } from '../host/log.ts';
 import { isAlive, processStat } from '../host/process/procfs.ts';
 import { DeferredUndos } from './deferred-undos.ts';
 import type { LogLine, ToDaemon } from './messages.ts';
-import { deferredPrefix, inlinePrefix, type NodeDb, type UndoRecord } from './node-db.ts';
+import { inlinePrefix, type NodeDb, type UndoRecord } from './node-db.ts';
 import { endGroup } from './process-group.ts';
 import { interrupted, taskError } from './run-task.ts';
 import { removeTaskLog, TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
 import type { TaskFilter, TaskRow, Tasks } from './tasks.ts';
-import { type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
+import { deferredPrefix, type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
 import { type Worker, WorkerPool } from './worker-pool.ts';
 
 export interface TaskManagerOptions {

@@ -4,7 +4,10 @@
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
-import { deferredPrefix, type NodeDb, type UndoRecord } from './node-db.ts';
+import type { NodeDb, UndoRecord } from './node-db.ts';
+
+/** Precedes the UPID of a deferred undo, so that the record survives when its task clears its undos. */
+export const deferredPrefix = 'deferred:';
 
 export type UndoArgs = UndoRecord['args'];
 export type Undo = (args: UndoArgs, context: UndoContext) => Promise<void>;
