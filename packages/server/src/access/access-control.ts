@@ -1,4 +1,7 @@
-/** Permission checks: the interface that the API kernel uses. access-service.ts implements it. */
+/**
+ * The authentication and permission interface that the API kernel uses. It is implemented in
+ * access-service.ts.
+ */
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { FactorChanges } from './second-factor/factor-changes.ts';
 import type { Origin, Sessions } from './sessions/sessions.ts';
@@ -7,15 +10,20 @@ export interface Identity {
   /** `user@realm`, or `user@realm!token` for an API token. */
   readonly user: string;
   readonly isToken: boolean;
-  /** The session of the ticket; undefined for an API token. */
+  /** Session that the ticket belongs to. Undefined for an API token. */
   readonly session?: string;
-  /** Does the session go on, or is the token good? Unlike the ticket, a session outlives two hours by being renewed. */
+  /**
+   * Returns whether the session or token is still valid. A ticket expires after two hours, but a session can
+   * be extended by renewing the ticket.
+   */
   readonly isStillValid: () => boolean;
 }
 
-/** A login attempt, with its origin. */
+/** The client that is attempting to log in. */
 export interface Client extends Origin {
-  /** The `Host` header: security keys are bound to the name of the Web UI. */
+  /**
+   * Value of the `Host` header. It is needed because security keys are bound to the host name of the Web UI.
+   */
   readonly host?: string | undefined;
 }
 
@@ -23,18 +31,18 @@ export interface LoginRequest {
   readonly username: string;
   readonly realm?: string | undefined;
   /**
-   * The password, or a ticket that still holds; with `challenge` the answer `totp:123456`, `recovery:…`,
-   * `webauthn:{…}`.
+   * The password or a still valid ticket. If `challenge` is set, this is the second-factor response instead:
+   * `totp:123456`, `recovery:…` or `webauthn:{…}`.
    */
   readonly password: string;
-  /** The ticket of the first step of a login with a second factor. */
+  /** Ticket returned by the first step of a two-factor login. */
   readonly challenge?: string | undefined;
-  /** A TOTP code that is given together with the password, by older clients. */
+  /** TOTP code that older clients send together with the password. */
   readonly otp?: string | undefined;
 }
 
 export interface Credentials {
-  /** Value of the PVEAuthCookie, decoded; undefined without one. */
+  /** Decoded value of the PVEAuthCookie, or undefined if there is no cookie. */
   readonly ticket?: string | undefined;
   /** `user@realm!id=secret` from `Authorization: PVEAPIToken…`. */
   readonly apiToken?: string | undefined;
@@ -45,57 +53,68 @@ export interface LoginResult {
   readonly username: string;
   readonly ticket: string;
   readonly CSRFPreventionToken: string;
-  /** Absent in the first step of a login with a second factor. */
+  /** The user's capabilities. Absent in the first step of a two-factor login. */
   readonly cap?: Readonly<Record<string, Readonly<Record<string, 1>>>>;
-  /** A second factor is needed: the ticket is only good to ask for it. */
+  /** Set if a second factor is required. The ticket is then only valid for completing that step. */
   readonly NeedTFA?: 1;
 }
 
-/** Users and their groups; rules on users need them (`authorize`). */
+/** Looks up users and their groups. `authorize` needs this for permission rules that refer to users. */
 export interface UserDirectory {
   userExists(user: string): boolean;
-  /** Groups of a user; none for an unknown one or a token. */
+  /** Returns the groups of a user, or an empty list for an unknown user or a token. */
   groupsOf(user: string): readonly string[];
 }
 
 export interface AccessControl extends UserDirectory {
   /**
-   * Checks ticket or token. `needCsrf` for methods that change something: with a ticket the CSRF token must fit.
-   * Throws RyokanError 'unauthenticated' whose message is the HTTP reason (`No ticket`, `invalid PVE ticket`, …).
-   * Synchronous: it stands in front of every request.
+   * Validates a ticket or API token. Set `needCsrf` for mutating methods, which require a matching CSRF token
+   * along with a ticket. Throws RyokanError 'unauthenticated' with the HTTP reason phrase as its message
+   * (`No ticket`, `invalid PVE ticket`, …). It is synchronous because it runs before every request.
    */
   authenticate(credentials: Credentials, needCsrf: boolean): Identity;
   /**
-   * A caller whom another node of the cluster has identified. Returns whether the login goes on, as
-   * `Identity.isStillValid` does. Throws 'unauthenticated' when it has ended already. Without a user or a session there
-   * is nothing that could end.
+   * Checks the login of a caller that another cluster node has authenticated. Returns a function that works
+   * like `Identity.isStillValid`. Throws 'unauthenticated' if the login has already ended. A caller with
+   * neither a session nor a token is always valid.
    */
   loginOf(user: string, session?: string): () => boolean;
   /**
-   * Password login, its second step, or renewal with a still valid ticket as password. Throws 'unauthenticated'.
-   * Failures are counted by the client's address.
+   * Performs a password login, the second step of a two-factor login, or a renewal with a valid ticket as the
+   * password. Throws 'unauthenticated' on failure. Failures are counted per client address.
    */
   login(request: LoginRequest, client?: Client): Promise<LoginResult>;
   /**
-   * Begins a session for a user whom the realm's own provider has vouched for. `factor`: what proved it besides.
-   * Throws 'unauthenticated' when the user is disabled or expired.
+   * Starts a session for a user who has been authenticated by the realm's provider. `factor` names the second
+   * factor that was used. Throws 'unauthenticated' if the user is disabled or expired.
    */
   loginVouched(user: string, client?: Origin, factor?: string): LoginResult;
-  /** A new ticket for a session that the caller has just been seen to have. */
+  /** Issues a new ticket for a session. The caller must have just verified that session. */
   renewSession(user: string, session: string, client: Origin): LoginResult;
   readonly sessions: Sessions;
   readonly factors: FactorChanges;
-  /** Checks the password of a user who is enabled. Throws 'unauthenticated', like `login`. */
+  /**
+   * Verifies that the user is enabled and the password is correct. Throws 'unauthenticated', like `login`.
+   */
   verifyPassword(user: string, password: string, remote?: string): Promise<void>;
-  /** Privileges on an ACL path, those of a token cut to what its user has. root@pam has all. */
+  /**
+   * Returns the privileges on an ACL path. A token's privileges are limited to those of its user. root@pam
+   * has all privileges.
+   */
   privileges(user: string, path: string): ReadonlySet<Privilege>;
-  /** Privileges that the user has on every ACL path: what is in it need not be asked for path by path. */
+  /**
+   * Returns the privileges that the user has on every ACL path. Callers can skip the per-path checks for
+   * them.
+   */
   privilegesEverywhere(user: string): ReadonlySet<Privilege>;
-  /** A ticket for one console: bound to user, ACL path and port, valid for 30 s. `PVEVNC:…`. */
+  /**
+   * Issues a console ticket (`PVEVNC:…`) that is bound to a user, ACL path and port and is valid for 30
+   * seconds.
+   */
   consoleTicket(user: string, path: string, port: number): string;
   /**
-   * True when the ticket was made for exactly this user, path and port and is fresh; it can be used once.
-   * With `keep` it is only looked at and stays usable.
+   * Returns whether the ticket was issued for exactly this user, path and port and has not expired. The check
+   * consumes the ticket unless `keep` is set.
    */
   checkConsoleTicket(ticket: string, user: string, path: string, port: number, keep?: boolean): boolean;
   close(): void;

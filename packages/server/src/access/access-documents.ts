@@ -1,4 +1,7 @@
-/** The documents of access control in the config store: cached reading, and changes to several of them at once. */
+/**
+ * Provides cached reads of the access control documents in the config store, and atomic updates across
+ * several of them.
+ */
 import { isRehearsal } from '../config-store/dry-run.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { formatTokenSecrets, parseTokenSecrets, type TokenSecrets } from './auth/token-secrets.ts';
@@ -19,10 +22,10 @@ export const tokenCfg = 'priv/token.cfg';
 export const tfaCfg = 'priv/tfa.cfg';
 export { sessionsCfg };
 
-/** Password hashes of realm pve: user name without realm to hash. */
+/** Password hashes of the pve realm, by user name without the realm. */
 export type Shadow = Map<string, string>;
 
-/** A document as it was read last. */
+/** The text of a document together with its parsed value. */
 interface Known<T> {
   readonly text: string;
   readonly value: T;
@@ -30,7 +33,7 @@ interface Known<T> {
 
 interface Cache<T> {
   known?: Known<T>;
-  /** As the last rehearsal that changed it had it. */
+  /** The document as modified by the most recent dry run. */
   tried?: Known<T>;
 }
 
@@ -39,9 +42,9 @@ type Caches<T> = WeakMap<ConfigStore, Cache<T>>;
 const userConfigs: Caches<UserConfigView> = new WeakMap();
 
 /**
- * A reader of one document that reads and parses it once for each of its states: every request asks several times, a
- * list of guests once for each guest. The store's watch tells of changes, this process's own before their commit
- * resolves.
+ * Returns a reader that caches the parsed document until it changes. Every request reads these documents
+ * several times, and a guest list reads them once per guest. A store watch invalidates the cache. For this
+ * process's own writes, the watch fires before the commit resolves.
  */
 function cachedReader<T>(
   path: string,
@@ -52,7 +55,7 @@ function cachedReader<T>(
     let cache = caches.get(store);
     if (!cache) {
       const fresh: Cache<T> = {};
-      // The watch comes before the first look, so that no change falls between them.
+      // Register the watch before the first read, so that no change is missed.
       store.watch(path, (changes) => {
         if (changes.some((change) => change.path === path)) fresh.known = undefined;
       });
@@ -60,7 +63,7 @@ function cachedReader<T>(
       cache = fresh;
     }
     if (isRehearsal()) {
-      // No watch tells of its changes.
+      // Changes in a dry run do not trigger the watch, so compare the text instead.
       const text = store.get(path)?.text ?? '';
       if (cache.known?.text === text) return cache.known.value;
       if (cache.tried?.text !== text) cache.tried = { text, value: parse(text) };
@@ -74,14 +77,17 @@ function cachedReader<T>(
   };
 }
 
-/** Users, groups, roles and access rules as they are now. The same object as long as nothing changed. */
+/** Returns the current users, groups, roles and ACL. Returns the same object until something changes. */
 export const readUserConfig: (store: ConfigStore) => UserConfigView = cachedReader(
   userCfg,
   parseUserConfig,
   userConfigs,
 );
 
-/** The content of `text`: the one that everybody reads when it is the same text, which may be newer or older. */
+/**
+ * Parses `text`, or returns the shared cached value if its text is identical. The cache may be newer or older
+ * than `text`.
+ */
 function userConfigOf(store: ConfigStore, text: string): UserConfigView {
   const known = userConfigs.get(store)?.known;
   return known?.text === text ? known.value : parseUserConfig(text);
@@ -94,38 +100,41 @@ export const readTokenSecrets: (store: ConfigStore) => TokenSecrets = cachedRead
   tokenCfg,
   parseTokenSecrets,
 );
-/** Throws RyokanError 'failed' when the document is damaged: nobody gets in without a factor that cannot be read. */
+/**
+ * Throws RyokanError 'failed' if the document is corrupt, so that an unreadable second factor cannot be
+ * bypassed.
+ */
 export const readTfaConfig: (store: ConfigStore) => TfaConfig = cachedReader(tfaCfg, parseTfaConfig);
 export const readEndedSessions: (store: ConfigStore) => EndedSessions = cachedReader(
   sessionsCfg,
   parseEndedSessions,
 );
 
-/** What a change may touch. */
+/** The mutable state that an edit operates on. */
 export interface AccessState {
   readonly config: UserConfig;
-  /** The same before the edit: the rights of the editing user. */
+  /** The config before the edit, which determines the permissions of the editing user. */
   readonly before: UserConfigView;
   readonly shadow: Shadow;
   readonly secrets: TokenSecrets;
-  /** Second factors. */
+  /** Two-factor authentication config. */
   readonly tfa: TfaConfig;
   readonly sessions: EndedSessions;
 }
 
-/** The documents, in the order in which `parseState` and `textsOf` have them. */
+/** Document paths, in the order that `parseState` and `textsOf` use. */
 const documents = [userCfg, shadowCfg, tokenCfg, tfaCfg, sessionsCfg];
 
-/** The documents as this process has written them last: formatting thousands of users takes a while. */
+/** The texts that this process last wrote. They are cached because formatting thousands of users is slow. */
 const ownTexts = new WeakMap<ConfigStore, readonly string[]>();
 
-/** A change that others disturb this often in a row is given up. */
+/** Maximum number of attempts when an edit conflicts with concurrent writes. */
 const maxAttempts = 20;
 
 /**
- * Reads all documents, lets `edit` change them and writes those that differ in one transaction; again from the
- * start when somebody else was faster. What `edit` throws is passed on and nothing is written. Users whose password
- * was changed, or who may not come in any more, are logged out in the same transaction.
+ * Reads all documents, applies `edit`, and writes the changed ones in a single transaction. Retries from the
+ * start on a conflict. If `edit` throws, the error propagates and nothing is written. Users whose password
+ * changed or who may no longer log in are logged out in the same transaction.
  */
 export async function editAccess<T>(
   store: ConfigStore,
@@ -138,7 +147,7 @@ export async function editAccess<T>(
     const state = parseState(store, texts);
     const shadow = new Map(state.shadow);
     const own = ownTexts.get(store);
-    // A text that another program has written is compared as it would be written here.
+    // Normalize texts written by another program, so that formatting differences do not count as changes.
     const before = texts.every((text, i) => text === own?.[i]) ? texts : textsOf(state);
     const result = edit(state);
     logOut(state.before, shadow, state);
@@ -158,7 +167,7 @@ export async function editAccess<T>(
   }
 }
 
-/** The documents as they are, to try a change on. */
+/** Returns a copy of the current state for trying out a change. */
 export function copyOfAccess(store: ConfigStore): AccessState {
   return parseState(
     store,
@@ -191,7 +200,7 @@ function textsOf(state: AccessState): string[] {
   ];
 }
 
-/** Ends the sessions of those who were removed or disabled, and of those in realm pve who have another password. */
+/** Ends the sessions of users who were removed or disabled, and of pve realm users whose password changed. */
 function logOut(before: UserConfigView, shadow: Shadow, after: AccessState): void {
   for (const [id, user] of before.users) {
     const name = id.endsWith('@pve') ? id.slice(0, -'@pve'.length) : undefined;
@@ -201,7 +210,7 @@ function logOut(before: UserConfigView, shadow: Shadow, after: AccessState): voi
   }
 }
 
-/** `<user>:<hash>:` a line. */
+/** Parses lines of the form `<user>:<hash>:`. */
 export function parseShadow(text: string): Shadow {
   const shadow: Shadow = new Map();
   for (const line of text.split('\n')) {

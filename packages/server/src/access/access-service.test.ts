@@ -16,7 +16,7 @@ import { changeUser, createUser, removeUser, setPassword } from './users.ts';
 
 const log = createLogger('test', 'silent');
 
-/** scrypt at its lowest cost, so that a hundred logins of the tests take no minute. */
+/** The hash of this password uses the lowest scrypt cost, to keep the many test logins fast. */
 const password = 'a cheap password';
 const cheapHash = '$7$46..../....testsalt$b.9KAbruQKYGHWdBEgTB8pmDwURRsdmXwe8xhZwurdC';
 
@@ -53,7 +53,7 @@ afterEach(() => access.close());
 const isLastOfItsPath = (doc: { path: string }, index: number, docs: readonly { path: string }[]) =>
   docs.findLastIndex(({ path }) => path === doc.path) === index;
 
-/** Another user with the same cheap password. */
+/** Creates a user with the shared test password. */
 async function addUser(id: string): Promise<void> {
   await createUser(store, id, {}, 'root@pam');
   await editAccess(store, 'root@pam', ({ shadow }) => shadow.set(splitUserId(id).name, cheapHash));
@@ -242,7 +242,7 @@ describe('every request', () => {
     await changeUser(store, 'admin@pve', { enable: false }, 'root@pam');
     for (const one of both) expect(() => access.authenticate(one, false)).toThrow('user is disabled');
     await changeUser(store, 'admin@pve', { enable: true, expire: seconds() + 60 }, 'root@pam');
-    // Tickets do not come back with their user.
+    // Re-enabling a user does not revive the user's old tickets.
     expect(() => access.authenticate({ ticket }, false)).toThrow('invalid PVE ticket');
     both[0] = { ticket: await logIn() };
     for (const one of both) access.authenticate(one, false);

@@ -1,4 +1,4 @@
-/** Access control at work: the implementation of `AccessControl` over the config store. */
+/** Implements `AccessControl` on top of the config store. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
@@ -41,13 +41,16 @@ export interface AccessServiceOptions {
   readonly store: ConfigStore;
   readonly paths: DataPaths;
   readonly log: Logger;
-  /** Default Date.now. */
+  /** Defaults to `Date.now`. */
   readonly clock?: Clock;
-  /** Where the list of sessions stands; without it sessions are not listed. */
+  /** File that stores the session list. If undefined, sessions are not listed. */
   readonly sessionFile?: string | undefined;
 }
 
-/** Reads the keys that `initializeAccess` made. Throws RyokanError 'failed' when they are missing or damaged. */
+/**
+ * Creates the service with the keys that `initializeAccess` generated. Throws RyokanError 'failed' if they
+ * are missing or corrupt.
+ */
 export function createAccessService(options: AccessServiceOptions): AccessService {
   return new AccessService(options);
 }
@@ -165,7 +168,7 @@ export class AccessService implements AccessControl {
     return this.tickets.consoleFits(ticket, user, path, port, !keep);
   }
 
-  /** Ends the watch on user.cfg and the use of the list of sessions. */
+  /** Stops the store watches and closes the session list. */
   close(): void {
     this.stopWatch();
     this.sessions.close();
@@ -203,7 +206,7 @@ export class AccessService implements AccessControl {
     return obstacleOf(this.config, given.id, this.clock())?.text;
   }
 
-  /** Why a known user may not come in at present. */
+  /** Returns why the user may not log in at the moment, or undefined if nothing prevents it. */
   private obstacle(user: string): string | undefined {
     return obstacleOf(this.config, user, this.clock())?.text;
   }
@@ -230,7 +233,10 @@ export class AccessService implements AccessControl {
     };
   }
 
-  /** A realm may demand TOTP of its users. root@pam is the way back in and goes without. */
+  /**
+   * Logs in a user who has no second factor, unless the realm requires one. root@pam is exempt so that it can
+   * always be used for recovery.
+   */
   private withoutFactor(user: string, client: Client): LoginResult {
     const demanded = findRealm(this.store, splitUserId(user).realm)?.options.get('tfa');
     if (demanded !== undefined && user !== rootUser)
@@ -268,7 +274,9 @@ export class AccessService implements AccessControl {
     return this.loginVouched(user, client, verdict.factor);
   }
 
-  /** The reason goes to the logs only: an answer that tells it would tell which users exist. */
+  /**
+   * Logs the reason and returns a generic error, because a specific response would reveal which users exist.
+   */
   private refused(user: string, remote: string, reason: string): RyokanError {
     this.log.warn({ user: loggable(user), remote, reason }, 'login refused');
     return new RyokanError('unauthenticated', msg('access.authenticationFailure')`authentication failure`, {
@@ -282,7 +290,7 @@ export class AccessService implements AccessControl {
     const obstacle = this.obstacle(user);
     if (obstacle !== undefined) return refuse(obstacle);
     if (password === '') return refuse('empty password');
-    // A user who has set one up elsewhere must not log in without it.
+    // A user who set up a second factor on another system must not be able to log in without it.
     const { keys = '' } = this.config.users.get(user) ?? {};
     if (keys.split('!')[0] === keysElsewhere && !factorsOf(readTfaConfig(this.store), user))
       return refuse(`user.cfg says that the user has a second factor, and priv/tfa.cfg has none`);
@@ -302,13 +310,19 @@ export class AccessService implements AccessControl {
   }
 }
 
-/** Such a text is no password of anybody, and realms and their logs have no business with tickets. */
+/**
+ * Returns whether a password has the form of a ticket. No real password does, and tickets must not reach
+ * realms or their logs.
+ */
 const looksLikeTicket = (text: string): boolean => /^PVE:[^\s:]+:[0-9A-F]{8}::/.test(text);
 
 const unknownClient: Client = { remote: '', agent: '' };
 
 const unauthenticated = (reason: string): RyokanError => new RyokanError('unauthenticated', reason);
 
-/** People type passwords into the name field; what cannot be a user id is not logged. */
+/**
+ * Hides anything that is not a valid user ID, because users sometimes type their password into the name
+ * field.
+ */
 const loggable = (user: string): string =>
   checkFormat('pve-userid', user) === undefined ? user.slice(0, 64) : '?';

@@ -1,11 +1,12 @@
 /**
- * The paths that permissions hang on. They form a tree of their own (`/vms/100`, `/storage/local`) that has nothing to
- * do with URLs. Source of the grammar: the ACL path pattern of the public Proxmox VE 9 API.
+ * ACL paths identify the objects that permissions apply to. They form their own tree (`/vms/100`,
+ * `/storage/local`), which is unrelated to URLs. The grammar follows the ACL path pattern of the public
+ * Proxmox VE 9 API.
  */
 
 const id = '[A-Za-z0-9.\\-_]+';
 
-/** What may stand below `/`; each entry is one branch of the tree. */
+/** Patterns for the top-level branches of the tree, one per entry. */
 const branches = [
   `access(?:/groups(?:/${id})?|/realm(?:/${id})?)?`,
   `nodes(?:/${id})?`,
@@ -20,8 +21,8 @@ const branches = [
 const pattern = new RegExp(`^/(?:${branches.join('|')})?$`);
 
 /**
- * The usual spelling of an ACL path: one slash at the start and between parts, none at the end. Undefined when it is
- * no path of the tree.
+ * Normalizes an ACL path to a leading slash, single separators and no trailing slash. Returns undefined if
+ * the path is not valid.
  */
 export function normalizeAclPath(text: string): string | undefined {
   const path = `/${text}`.replace(/\/+/g, '/').replace(/(.)\/$/, '$1');

@@ -1,4 +1,4 @@
-/** The access control list: who has which role on which path. */
+/** Reads and edits the access control list, which assigns roles on paths to users, groups and tokens. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -17,7 +17,7 @@ import {
   type UserConfigView,
 } from './user-config.ts';
 
-/** One rule as clients see it. */
+/** An ACL entry as returned to clients. */
 export interface AclEntry {
   readonly path: string;
   readonly type: 'user' | 'group' | 'token';
@@ -33,7 +33,7 @@ export interface AclChange {
   readonly groups: readonly string[];
   readonly tokens: readonly string[];
   readonly propagate: boolean;
-  /** Takes the roles away instead of giving them. */
+  /** Revokes the roles instead of granting them. */
   readonly remove: boolean;
 }
 
@@ -43,7 +43,7 @@ const kinds = [
   ['token', 'tokens'],
 ] as const satisfies readonly (readonly [AclEntry['type'], keyof AclNode])[];
 
-/** All rules, ordered by path, kind and name. */
+/** Returns all entries, sorted by path, type and name. */
 export function aclEntries(config: UserConfigView): AclEntry[] {
   const entries: AclEntry[] = [];
   for (const [path, node] of [...config.acl].sort(byKey)) {
@@ -61,8 +61,9 @@ export function aclEntries(config: UserConfigView): AclEntry[] {
 const byKey = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number => (a < b ? -1 : 1);
 
 /**
- * Gives or takes roles. Somebody without Permissions.Modify (who came here by an allocating privilege such as
- * VM.Allocate on a guest) can hand out and take away only what he holds himself, and no further down than he holds it.
+ * Grants or revokes roles. A caller without Permissions.Modify may be authorized through an allocation
+ * privilege, such as VM.Allocate on a guest. Such callers can only grant and revoke privileges that they hold
+ * themselves, and can only propagate those that propagate for them.
  */
 export async function changeAcl(store: ConfigStore, change: AclChange, author: string): Promise<void> {
   const path = normalizeAclPath(change.path);
@@ -81,14 +82,18 @@ export async function changeAcl(store: ConfigStore, change: AclChange, author: s
         else flags.set(role, change.propagate);
       }
     }
-    // On a path one rule hides others: adding or removing it can do more than the role says.
+    // An entry can override other entries on a path, so adding or removing it can change more privileges than
+    // the role contains.
     const subjects = [...change.users, ...change.tokens, ...change.groups.map((group) => `@${group}`)];
     const after = { ...config };
     for (const subject of subjects) demandRightsChange(before, after, author, subject, path);
   });
 }
 
-/** Takes a removed guest out of rules and pools: the next one of its number is somebody else's. */
+/**
+ * Removes a deleted guest from the ACL and from pools, so that a new guest with the same VMID does not
+ * inherit its permissions.
+ */
 export async function forgetGuest(store: ConfigStore, vmid: number, author: string): Promise<void> {
   const path = `/vms/${vmid}`;
   const { acl, pools } = readUserConfig(store);
@@ -101,12 +106,12 @@ export async function forgetGuest(store: ConfigStore, vmid: number, author: stri
 
 function demandRole(config: UserConfig, role: string, held: Held, change: AclChange): void {
   const privs = rolePrivileges(config, role);
-  // A rule that names a lost role can still be taken away.
+  // An entry that refers to a nonexistent role can still be removed.
   if (!privs && !(change.remove && held.set.has('Permissions.Modify'))) {
     throw new RyokanError('not-found', msg('access.noRole')`role '${role}' does not exist`);
   }
   if (!privs || held.set.has('Permissions.Modify')) return;
-  // NoAccess holds no privilege, yet takes away everybody's: handing it out is more than handing on what one has.
+  // NoAccess contains no privileges but revokes all others, so assigning it requires Permissions.Modify.
   const lacking = role === 'NoAccess' ? 'Permissions.Modify' : [...privs].find((priv) => !held.set.has(priv));
   const tooFar = change.propagate ? [...privs].find((priv) => held.propagate.get(priv) === false) : undefined;
   const reason =
@@ -121,7 +126,10 @@ function demandRole(config: UserConfig, role: string, held: Held, change: AclCha
   });
 }
 
-/** The role sets to change. Throws RyokanError 'not-found' for a name that does not exist, unless a rule of it is to go. */
+/**
+ * Returns the role sets to modify. Throws RyokanError 'not-found' for an unknown user, group or token, unless
+ * an existing entry for it is being removed.
+ */
 function findTargets(config: UserConfig, path: string, change: AclChange): RoleFlags[] {
   const node = aclNode(config, path);
   const isLeft = (key: keyof AclNode, name: string) => change.remove && node[key].has(name);

@@ -1,4 +1,4 @@
-/** What a login answer and GET /access/permissions tell about the rights of a user. */
+/** Computes the privilege summaries that the login response and GET /access/permissions return. */
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { LoginResult } from './access-control.ts';
 import { heldOn } from './permissions.ts';
@@ -6,7 +6,7 @@ import type { UserConfigView } from './user-config.ts';
 
 type Capabilities = LoginResult['cap'];
 
-/** Which privileges count in which area of the user interface: by the start of their name. */
+/** Privilege name prefixes that are relevant to each area of the UI. */
 const areas: Readonly<Record<string, readonly string[]>> = {
   vms: ['VM.', 'Permissions.Modify'],
   access: ['User.', 'Group.', 'Permissions.Modify'],
@@ -17,7 +17,7 @@ const areas: Readonly<Record<string, readonly string[]>> = {
   mapping: ['Mapping.', 'Permissions.Modify'],
 };
 
-/** A right in a pool is a right on guests or storages. */
+/** A privilege on a pool applies to the pool's guests and storages. */
 const inPool: Readonly<Record<string, readonly string[]>> = {
   vms: ['VM.', 'Permissions.Modify'],
   storage: ['Datastore.', 'Permissions.Modify'],
@@ -35,7 +35,10 @@ const basePaths = [
   '/vms',
 ];
 
-/** By area: what the user may do somewhere in it. Tells a UI what to offer; decides nothing. */
+/**
+ * Returns, for each UI area, the privileges that the user has on any path in that area. The UI uses the
+ * result to decide which actions to offer. It is not used for authorization.
+ */
 export function capabilities(config: UserConfigView, user: string): Capabilities {
   const result = new Map(Object.keys(areas).map((area) => [area, {} as Record<string, 1>]));
   for (const path of new Set([...basePaths, ...config.acl.keys()])) {
@@ -51,7 +54,10 @@ export function capabilities(config: UserConfigView, user: string): Capabilities
   return Object.fromEntries(result);
 }
 
-/** Every path that says something on its own, with what the user holds there: privilege to "propagates". */
+/**
+ * Returns the user's privileges on all base paths, ACL paths and pool members. Each privilege maps to its
+ * propagate flag. Paths without privileges are omitted.
+ */
 export function effectivePermissions(
   config: UserConfigView,
   user: string,

@@ -1,13 +1,14 @@
 /**
- * Nobody gets more than their rights by way of others. A user who sets a password, or makes a token or a second factor
- * for an account, can act as that account, and a user who adds members to a group hands out its rights. So an account,
- * group or role can be managed only by somebody who could give out everything that it may do:
- *
- * - Permissions.Modify on a path gives out any right there; what one holds oneself is no gain either.
- * - User.Modify on all groups includes the privileges of ordinary users, those that are enough to use guests; User.Modify on some
- *   groups includes what these groups have of them.
- *
- * The rights that count are those from before the change, or joining a group would justify itself.
+ * Prevents privilege escalation through other accounts. A user who sets an account's password, or creates a
+ * token or second factor for it, can act as that account. A user who adds members to a group grants them the
+ * group's privileges. Therefore a user may only manage an account, group or role if they could grant all of
+ * its privileges themselves:
+ * - Permissions.Modify on a path allows granting any privilege there. Privileges that the user already has
+ *   are not an escalation either.
+ * - User.Modify on all groups also covers the privileges of ordinary users (those needed to use guests).
+ *   User.Modify on specific groups covers only the ordinary privileges that those groups have.
+ * Checks use the caller's privileges from before the change. Otherwise, joining a group would authorize
+ * itself.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { builtinRoles, type Privilege } from '@ryokan/api/privileges.ts';
@@ -23,8 +24,8 @@ const ordinary: ReadonlySet<Privilege> = new Set(
 );
 
 /**
- * Where only some privileges have a meaning. Roles such as PVEAuditor bring others along, which are no reason for a
- * refusal.
+ * Privilege name prefixes that have an effect under each top-level path. Roles such as PVEAuditor also
+ * contain privileges that have no effect there, and those must not cause a rejection.
  */
 const meaningful: Readonly<Record<string, readonly string[]>> = {
   vms: ['VM.', 'Sys.Modify', 'Permissions.Modify'],
@@ -37,10 +38,10 @@ function counts(path: string, privilege: Privilege): boolean {
   return starts?.some((start) => privilege.startsWith(start)) ?? true;
 }
 
-/** One privilege on a path, and whether it holds below the path too. */
+/** A privilege on a path, with its propagate flag. */
 type Right = readonly [path: string, privilege: Privilege, propagate: boolean];
 
-/** Could `actor` (user or token) give this right to somebody? */
+/** Returns whether `actor` (a user or token) could grant this privilege to others. */
 function canGiveOut(config: UserConfigView, actor: string, [path, privilege, propagate]: Right): boolean {
   if (actor === rootUser) return true;
   const held = heldOn(config, actor, path).propagate;
@@ -49,7 +50,10 @@ function canGiveOut(config: UserConfigView, actor: string, [path, privilege, pro
   );
 }
 
-/** Which rights User.Modify on groups includes for `actor`. */
+/**
+ * Returns a predicate that tests whether a privilege is covered by the User.Modify privilege that `actor` has
+ * on groups.
+ */
 function includedRights(config: UserConfigView, actor: string): (right: Right) => boolean {
   const manages = (groups: string) => heldOn(config, actor, groups).set.has('User.Modify');
   if (manages('/access/groups')) return ([, privilege]) => ordinary.has(privilege);
@@ -64,7 +68,7 @@ function includedRights(config: UserConfigView, actor: string): (right: Right) =
     });
 }
 
-/** All that a user or group may do and that means anything. */
+/** Returns all privileges of a user or group that have an effect on their path. */
 const rightsOf = (config: UserConfigView, subject: string): Right[] =>
   Object.entries(effectivePermissions(config, subject)).flatMap(([path, held]) =>
     [...held]
@@ -73,8 +77,8 @@ const rightsOf = (config: UserConfigView, subject: string): Right[] =>
   );
 
 /**
- * May `actor` manage `subject`, a user or a group (`@name`)? `as` is the configuration that says what the subject may
- * do, when that is not `config`: the one after the change.
+ * Returns whether `actor` may manage `subject`, a user or a group (`@name`). The subject's privileges are
+ * read from `subjectConfig`, so callers can pass the config as it will be after a change.
  */
 export function mayManage(
   config: UserConfigView,
@@ -88,7 +92,7 @@ export function mayManage(
   return excess.length === 0 || excess.every(includedRights(config, actor));
 }
 
-/** Throws RyokanError 'forbidden' unless `mayManage`. */
+/** Throws RyokanError 'forbidden' if `mayManage` returns false. */
 export function demandManage(
   config: UserConfigView,
   actor: string,
@@ -102,8 +106,8 @@ export function demandManage(
 }
 
 /**
- * Users of a realm, and groups that are filled from it (`<name>-<realm>`): a user who decides who logs in there can act
- * as any of them.
+ * Throws unless `actor` may manage all users of the realm and all groups synced from it (`<name>-<realm>`). A
+ * user who controls authentication for a realm can act as any of them.
  */
 export function demandManageRealm(config: UserConfigView, actor: string, realm: string): void {
   const users = [...config.users.keys()].filter((id) => id.endsWith(`@${realm}`));
@@ -112,8 +116,9 @@ export function demandManageRealm(config: UserConfigView, actor: string, realm: 
 }
 
 /**
- * Throws RyokanError 'forbidden' when a change of rules, roles or pools gives `subject` a right on `path` that `actor`
- * could not give out, or takes away from it the right to give out rights there, which `actor` does not have.
+ * Checks a change to ACL rules, roles or pools. Throws RyokanError 'forbidden' if `subject` gains a privilege
+ * on `path` that `actor` could not grant, or loses Permissions.Modify on `path` when `actor` does not have it
+ * there.
  */
 export function demandRightsChange(
   before: UserConfigView,
@@ -130,7 +135,7 @@ export function demandRightsChange(
   const excess = gained.find(
     ([privilege, propagate]) => !canGiveOut(before, actor, [path, privilege, propagate]),
   );
-  // The user is not named: the caller may not know that it exists.
+  // The message omits the user's name because the caller may not be allowed to know that the user exists.
   if (excess)
     throw refused(
       msg('access.wouldGrant')`this change grants ${excess[0]}, which you cannot grant there yourself`,

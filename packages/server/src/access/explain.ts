@@ -1,6 +1,7 @@
 /**
- * Says why somebody holds a privilege or not: permissions.ts decides, this goes the same way and keeps every rule that
- * it comes by. The tests hold both to the same answers.
+ * Explains why a user does or does not have a privilege. The actual decision is made in permissions.ts. This
+ * module follows the same algorithm but records every rule that it considers. Tests verify that the two
+ * agree.
  */
 
 import type { Privilege } from '@ryokan/api/privileges.ts';
@@ -12,34 +13,38 @@ import { poolsAround } from './pools.ts';
 import { rolePrivileges, rootUser, splitTokenId, type UserConfigView } from './user-config.ts';
 
 /**
- * - `applies`: it counts. `denies`: NoAccess, which takes everything away. `cancelled`: it would count but for NoAccess.
- * - `replaced`: a rule further down counts instead. `hidden`: on its path the user has a rule of the own.
- * - `not-propagated`: it holds on its own path only.
+ * Effect of an ACL rule on the requested path:
+ * - `applies`: the rule is in effect.
+ * - `denies`: a NoAccess rule, which revokes all privileges.
+ * - `cancelled`: the rule would apply, but NoAccess overrides it.
+ * - `replaced`: a rule on a deeper path applies instead.
+ * - `hidden`: a group rule that is overridden by the user's own rule on the same path.
+ * - `not-propagated`: the rule applies only to its own path.
  */
 export type RuleEffect = 'applies' | 'denies' | 'cancelled' | 'replaced' | 'hidden' | 'not-propagated';
 
 export interface ConsideredRule extends AclEntry {
   readonly effect: RuleEffect;
-  /** The pool by which the rule counts for a guest or storage. */
+  /** The pool through which the rule applies to a guest or storage. */
   readonly pool?: string;
 }
 
 export interface Check {
-  /** The subject of the rules. */
+  /** The user or token whose rules were checked. */
   readonly subject: string;
   readonly granted: boolean;
   readonly rules: readonly (ConsideredRule & { readonly hasPrivilege: boolean })[];
 }
 
-/** What would have to change. */
+/** An ACL change that is needed to grant the privilege. */
 export interface Need {
-  /** Give one of the roles, or take the rules with them away. */
+  /** Whether to assign one of `roles` or to remove the rules that assign them. */
   readonly action: 'give' | 'remove';
   readonly subject: string;
   readonly path: string;
-  /** One of these is enough, the first gives least beside. */
+  /** Candidate roles, smallest first. Any one of them is sufficient. */
   readonly roles: readonly string[];
-  /** Roles to give along, because a rule on this path replaces those that apply now. */
+  /** Roles to assign as well, because a new rule on this path replaces the rules that currently apply. */
   readonly keep: readonly string[];
 }
 
@@ -51,7 +56,7 @@ export interface Explanation {
   readonly needed: readonly Need[];
 }
 
-/** `user` is a user or a token that exists, `path` normalised. */
+/** `user` must be an existing user or token, and `path` must be normalized. */
 export function explain(
   config: UserConfigView,
   user: string,
@@ -70,7 +75,10 @@ export function explain(
   };
 }
 
-/** The subjects whose rules decide: none for root@pam, the token and its user for a token with separate privileges. */
+/**
+ * Returns the subjects whose rules must be checked: the user, and also the token if it is
+ * privilege-separated. root@pam is omitted because no rules apply to it.
+ */
 export function subjectsOf(config: UserConfigView, user: string): string[] {
   const token = splitTokenId(user);
   const owner = token?.user ?? user;
@@ -88,7 +96,9 @@ function check(config: UserConfigView, subject: string, path: string, privilege:
   return { subject, granted, rules };
 }
 
-/** Every rule on the way to a path and by its pools that concerns a user or token, from the top down. */
+/**
+ * Returns all rules for a user or token on the path, its ancestors and its pools, ordered from the root down.
+ */
 export function considerRules(config: UserConfigView, subject: string, path: string): ConsideredRule[] {
   const own = judge(rulesTowards(config, subject, path));
   const pools = poolsAround(config, path).flatMap((pool) =>
@@ -99,7 +109,7 @@ export function considerRules(config: UserConfigView, subject: string, path: str
   return all.map((rule) => (rule.effect === 'applies' ? { ...rule, effect: 'cancelled' } : rule));
 }
 
-/** A rule with where it stands: how deep, and whether it holds on the path asked for. */
+/** An ACL rule with its depth in the path and whether it reaches the requested path. */
 interface Met {
   readonly rule: AclEntry;
   readonly depth: number;
@@ -139,7 +149,7 @@ function judge(all: readonly Met[]): ConsideredRule[] {
   return all.map((one) => ({ ...one.rule, effect: effectOf(one) }));
 }
 
-/** A rule for a group gives way to one for the member itself on the same path. */
+/** Returns whether a group rule is overridden by the user's own rule on the same path. */
 const isHidden = ({ rule, depth }: Met, all: readonly Met[]): boolean =>
   rule.type === 'group' &&
   all.some((other) => other.depth === depth && other.holds && other.rule.type !== 'group');
@@ -194,7 +204,7 @@ function needOf(config: UserConfigView, { subject, rules }: Check, path: string,
   return { action: 'give', subject, path, roles: rolesWith(config, privilege), keep };
 }
 
-/** Roles that have a privilege, those that give least beside it first. */
+/** Returns the roles that contain the privilege, smallest first. */
 function rolesWith(config: UserConfigView, privilege: Privilege): string[] {
   const all = [...Object.keys(builtinRoles), ...config.roles.keys()];
   const sizeOf = (role: string) => rolePrivileges(config, role)?.size ?? 0;

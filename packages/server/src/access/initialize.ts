@@ -1,4 +1,7 @@
-/** First start: key files, the users root@pam and admin@pve, and a random password for the latter. */
+/**
+ * First-start setup. Creates the key files, the users root@pam and admin@pve, and a random password for
+ * admin@pve.
+ */
 import { randomInt } from 'node:crypto';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { writeFileAtomic } from '../host/files.ts';
@@ -13,19 +16,20 @@ import { formatUserConfig } from './user-config-text.ts';
 export const adminUser = 'admin@pve';
 
 export interface InitializedAccess {
-  /** True when this call made the users: `paths.initialPassword` holds the password of admin@pve. */
+  /** True if this call created the users. `paths.initialPassword` then contains the password of admin@pve. */
   readonly created: boolean;
 }
 
 /**
- * Makes what is missing and leaves alone what is there. Safe to call on every start; broken off anywhere, the next call
- * completes it.
+ * Creates any missing keys and initial users. Idempotent and safe to call on every start. If a call is
+ * interrupted, the next call completes the setup.
  */
 export async function initializeAccess(store: ConfigStore, paths: DataPaths): Promise<InitializedAccess> {
   await ensureTicketKeys(paths);
   if (store.get(userCfg)) return { created: false };
   const password = readablePassword();
-  // The file comes first: a power cut in between leaves a password of nobody, which the next start replaces.
+  // Write the file before creating the user. A power loss in between only leaves an unused password, which
+  // the next start replaces.
   await writeFileAtomic(paths.initialPassword, `${password}\n`, { mode: 0o600 });
   const shadow = formatShadow(new Map([['admin', await hashPassword(password)]]));
   try {
@@ -45,7 +49,9 @@ export async function initializeAccess(store: ConfigStore, paths: DataPaths): Pr
   return { created: true };
 }
 
-/** The login page offers the realm of admin@pve first: people who have just read that name type `admin`. */
+/**
+ * Makes `pve` the default realm on the login page, because new users tend to type just `admin` for admin@pve.
+ */
 const firstRealms = 'pve: pve\n\tcomment Ryokan authentication server\n\tdefault 1\n';
 
 function firstUsers(): string {
@@ -55,10 +61,10 @@ function firstUsers(): string {
   return formatUserConfig(config);
 }
 
-/** Without characters that look alike: people type it from a terminal. */
+/** Omits look-alike characters because users copy the password from a terminal by hand. */
 const letters = 'abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789';
 
-/** 20 characters, 115 bits. */
+/** Returns a random password of 20 characters (115 bits of entropy). */
 function readablePassword(): string {
   return Array.from({ length: 20 }, () => letters[randomInt(letters.length)]).join('');
 }

@@ -1,4 +1,7 @@
-/** A pure function of two objects that keeps its results for as long as the objects live: equal questions, one object. */
+/**
+ * Memoizes a pure function of two objects for as long as both objects are alive. The same arguments always
+ * return the same result object.
+ */
 export class PairMemo<A extends object, B extends object, R> {
   private readonly results = new WeakMap<A, WeakMap<B, { readonly value: R }>>();
 

@@ -4,7 +4,7 @@ import { explain } from './explain.ts';
 import { heldEverywhere, heldOn, levels } from './permissions.ts';
 import { parseUserConfig } from './user-config.ts';
 
-/** One state of user.cfg; every row below asks it something. */
+/** The user.cfg that all test cases below are evaluated against. */
 const config = parseUserConfig(`
 user:root@pam:1:0:::::
 user:ann@pve:1:0:::::
@@ -65,7 +65,6 @@ const all = builtinRoles.Administrator as readonly string[];
 const role = (name: string): readonly string[] => builtinRoles[name] as readonly string[];
 const none: readonly string[] = [];
 
-/** Who, where, what they hold there, and why. */
 const rows: readonly (readonly [user: string, path: string, expected: readonly string[], why: string])[] = [
   ['root@pam', '/', all, 'root has everything'],
   ['root@pam', '/vms/999', all, 'root has everything where no rule is'],
@@ -171,7 +170,7 @@ describe('privileges', () => {
       heldOn(config, user, path).propagate.get(priv);
     expect(flag('ann@pve', '/vms', 'VM.Audit')).toBe(true);
     expect(flag('ann@pve', '/vms/100', 'VM.Clone')).toBe(false);
-    // Two groups give the same role, one of them with propagation.
+    // Two groups grant the same role, but only one of them propagates it.
     expect(flag('bob@pve', '/vms/112', 'VM.Audit')).toBe(true);
     expect(flag('cyd@pve', '/vms/112', 'VM.Audit')).toBe(false);
     expect(flag('dan@pve!sep', '/vms', 'VM.Audit')).toBe(false);
@@ -189,7 +188,7 @@ describe('privileges', () => {
     expect(everywhere('root@pam!full')).toEqual([...all].sort());
     expect(everywhere('adm@pve')).toEqual([...all].sort());
     expect(everywhere('adm@pve!sep')).toEqual([...role('PVEVMUser')].sort());
-    // Rules on the root path, but NoAccess further down.
+    // Rules on the root path are overridden by NoAccess on a deeper path.
     expect(everywhere('dan@pve')).toEqual([]);
     expect(everywhere('cyd@pve')).toEqual([]);
     expect(everywhere('ann@pve')).toEqual([]);

@@ -1,13 +1,14 @@
 /**
- * From roles on paths to privileges, by the rules of Proxmox VE:
- *
- * - Going down the path, the deepest level that says anything about the caller counts; what stood higher is forgotten.
- * - On one level an entry for the user hides the entries of the user's groups.
- * - An entry holds below its path only when it propagates.
- * - The role NoAccess takes away everything else.
- * - A guest or storage in a pool gets the roles on `/pool/<pool>` added, for itself only.
- * - A token with separated privileges has what both its own entries and its user have; another token what its user has.
- * - root@pam has everything; its tokens too when their privileges are not separated.
+ * Resolves roles on ACL paths to privileges, following the rules of Proxmox VE:
+ * - The deepest level of the path that has an entry for the caller wins. Entries on higher levels are
+ *   ignored.
+ * - On the same level, an entry for the user overrides the entries for the user's groups.
+ * - An entry applies to subpaths only if it propagates.
+ * - The NoAccess role revokes all other roles.
+ * - A guest or storage in a pool also gets the roles on `/pool/<pool>`, without propagation.
+ * - A privilege-separated token has the intersection of its own privileges and its user's. Any other token
+ *   has its user's privileges.
+ * - root@pam has all privileges, and so do its tokens unless they are privilege-separated.
  */
 import { type Privilege, privileges } from '@ryokan/api/privileges.ts';
 import { PairMemo } from './pair-memo.ts';
@@ -21,10 +22,10 @@ import {
   type View,
 } from './user-config.ts';
 
-/** What somebody holds on a path. */
+/** The privileges that a user, token or group has on a path. */
 export interface Held {
   readonly set: ReadonlySet<Privilege>;
-  /** Each privilege, and whether it holds below the path too. */
+  /** Maps each privilege to whether it propagates to subpaths. */
   readonly propagate: ReadonlyMap<Privilege, boolean>;
 }
 
@@ -34,8 +35,9 @@ const none = held(new Map());
 const evaluators = new WeakMap<UserConfigView, Evaluator>();
 
 /**
- * What `user` (`user@realm` or `user@realm!token`) holds on a normalised ACL path, or what a group (`@name`) gives its members
- * there. A few look-ups: what is worth keeping is kept for each state of user.cfg, and equal answers are one object.
+ * Returns the privileges of `user` (`user@realm` or `user@realm!token`) on a normalized ACL path. For a group
+ * (`@name`), returns the privileges that it grants to its members. A call costs only a few lookups because
+ * intermediate results are cached per version of user.cfg. Equal results share one object.
  */
 export function heldOn(config: UserConfigView, user: string, path: string): Held {
   return evaluatorOf(config).held(user, path);
@@ -51,14 +53,14 @@ function evaluatorOf(config: UserConfigView): Evaluator {
 }
 
 /**
- * What `user` holds on every path there is. Rules further down may take away, so a privilege is in it only when all of
- * them grant it; one that is in it need not be looked up path by path.
+ * Returns the privileges that `user` has on every path, so callers can skip per-path checks for them. Deeper
+ * rules can revoke privileges, so a privilege is included only if all of the user's rules grant it.
  */
 export function heldEverywhere(config: UserConfigView, user: string): ReadonlySet<Privilege> {
   return evaluatorOf(config).everywhere(user);
 }
 
-/** The groups that a user is in; none for a token. */
+/** Returns the groups of a user. Tokens have no groups. */
 export function groupsOf(config: UserConfigView, user: string): readonly string[] {
   return evaluatorOf(config).groups(user);
 }
@@ -67,15 +69,18 @@ function held(propagate: ReadonlyMap<Privilege, boolean>): Held {
   return { set: new Set(propagate.keys()), propagate };
 }
 
-/** What some roles on a path come to. */
+/** A set of roles on a path and the resulting privileges. */
 interface Grant {
   readonly roles: View<RoleFlags>;
   readonly held: Held;
-  /** NoAccess is one of them. */
+  /** True if the roles include NoAccess. */
   readonly denies: boolean;
 }
 
-/** What the rules of one path say to one user or token: there, and below it. Undefined: nothing. */
+/**
+ * The grants that one path's rules give a user or token, on the path itself and on its subpaths. Undefined
+ * means that no rule applies.
+ */
 interface Rules {
   readonly here: Grant | undefined;
   readonly below: Grant | undefined;
@@ -83,11 +88,11 @@ interface Rules {
 
 interface Subject {
   readonly rules: ReadonlyMap<string, Rules>;
-  /** What these rules grant on every path. */
+  /** Privileges that these rules grant on every path. */
   readonly everywhere: ReadonlySet<Privilege>;
-  /** What holds below the branches of the tree (`/vms`), as far as somebody has asked. */
+  /** Lazily filled cache of the grants inherited below top-level paths such as `/vms`. */
   readonly belowBranch: Map<string, Grant>;
-  /** What holds on pools, as far as somebody has asked. */
+  /** Lazily filled cache of the grants on each pool. */
   readonly onPool: Map<string, Grant>;
 }
 
@@ -104,14 +109,17 @@ class Evaluator {
   private readonly config: UserConfigView;
   private readonly subjects = new Map<string, Subject>();
   private readonly poolsByPath: ReadonlyMap<string, readonly string[]>;
-  /** Equal sets of roles share one result. */
+  /** Cache that lets equal role sets share one result. */
   private readonly byRoles = new Map<string, Held>();
-  /** A pool of 1,000 guests costs one merger and not 1,000. */
+  /** Memoized so that a pool of 1,000 guests needs one merge instead of 1,000. */
   private readonly withPool = new PairMemo<Grant, Grant, Grant>((grant, pool) => this.mergePool(grant, pool));
   private readonly cut = new PairMemo(both);
-  /** The groups of each user. */
+  /** Maps each user to their groups. */
   private readonly memberships = new Map<string, string[]>();
-  /** The paths with entries for a user, a token or a group (`@name`): few of all, and asked for once per user. */
+  /**
+   * Index of the paths that have entries for each user, token or group (`@name`). Avoids scanning all ACL
+   * paths for every user.
+   */
   private readonly pathsByName = new Map<string, string[]>();
 
   constructor(config: UserConfigView) {
@@ -152,7 +160,7 @@ class Evaluator {
     return token.user === rootUser ? own : new Set([...own].filter((priv) => owner.has(priv)));
   }
 
-  /** What the rules towards a path come to, with those of its pools. */
+  /** Returns the grant on a path, merged with the grants on the pools that contain it. */
   private grant(user: string, path: string): Grant {
     const subject = this.subject(user);
     let grant = grantOnPath(subject, path);
@@ -166,7 +174,7 @@ class Evaluator {
     return grant;
   }
 
-  /** Roles by a pool hold for its members themselves, not below them. */
+  /** Roles from a pool apply to the pool's members but do not propagate further. */
   private mergePool(grant: Grant, byPool: Grant): Grant {
     if (byPool.roles.size === 0) return grant;
     const added = [...byPool.roles.keys()].map((role) => [role, false] as const);
@@ -174,7 +182,7 @@ class Evaluator {
   }
 
   private subject(user: string): Subject {
-    // Names that do not exist are not remembered: a caller could ask for any number of them.
+    // Do not cache unknown names. A caller could otherwise grow the cache without limit.
     const isKnown = user.startsWith('@')
       ? this.config.groups.has(user.slice(1))
       : splitTokenId(user) !== undefined || this.config.users.has(user);
@@ -206,7 +214,10 @@ class Evaluator {
     return newSubject(rules, grantedEverywhere(rules));
   }
 
-  /** The first that says anything counts: on one path a user's own rules hide those of the groups. */
+  /**
+   * Returns the grant for the first non-empty role set, so that a user's own rules override group rules on
+   * the same path.
+   */
   private ruleOf(candidates: readonly View<RoleFlags>[]): Grant | undefined {
     const roles = candidates.find(({ size }) => size > 0);
     return roles && this.grantOf(roles);
@@ -227,7 +238,7 @@ class Evaluator {
     return result;
   }
 
-  /** A privilege propagates when one of the roles that grant it does. */
+  /** A privilege propagates if any role that grants it propagates. */
   private union(roles: View<RoleFlags>): ReadonlyMap<Privilege, boolean> {
     const result = new Map<Privilege, boolean>();
     for (const [role, propagate] of roles) {
@@ -258,7 +269,10 @@ function grantOnPath(subject: Subject, path: string): Grant {
   return subject.rules.get(path)?.here ?? (path === '/' ? nothing : grantBelow(subject, parentOf(path)));
 }
 
-/** What holds below a path. Kept for branches only: there are seven of them, while names further down are any number. */
+/**
+ * Returns the grant inherited below a path. Only top-level paths are cached, because there are just seven of
+ * them, while the number of deeper paths is unbounded.
+ */
 function grantBelow(subject: Subject, path: string): Grant {
   const isBranch = path.lastIndexOf('/') === 0;
   const known = isBranch ? subject.belowBranch.get(path) : undefined;
@@ -271,7 +285,7 @@ function grantBelow(subject: Subject, path: string): Grant {
 
 const parentOf = (path: string): string => path.slice(0, Math.max(1, path.lastIndexOf('/')));
 
-/** What the rules on `/` hand down and no other rule lacks. */
+/** Returns the privileges that propagate from `/` and that every other rule also grants. */
 function grantedEverywhere(rules: Subject['rules']): ReadonlySet<Privilege> {
   const handedDown = rules.get('/')?.below;
   if (!handedDown) return none.set;
@@ -296,7 +310,7 @@ function mergeGroups(node: View<AclNode>, groups: ReadonlySet<string>): View<Rol
   return merged;
 }
 
-/** `/`, `/vms`, `/vms/100` for `/vms/100`. */
+/** Returns a path and its ancestors. For example, `/vms/100` yields `/`, `/vms` and `/vms/100`. */
 export function levels(path: string): string[] {
   const result = ['/'];
   if (path === '/') return result;

@@ -1,6 +1,7 @@
 /**
- * Pools: guests and storages under one name. A guest is in one pool at most, a storage in any number. A pool `a/b` is
- * inside of `a`; rights on `/pool/a` that propagate hold on `/pool/a/b` and so on its members.
+ * Pools group guests and storages under one name. A guest belongs to at most one pool, and a storage to any
+ * number. Pool `a/b` is nested in `a`, so propagating permissions on `/pool/a` also apply to `/pool/a/b` and
+ * its members.
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -14,19 +15,22 @@ export interface PoolChange {
   readonly comment?: string | undefined;
   readonly vms: readonly number[];
   readonly storages: readonly string[];
-  /** Takes the guests and storages out instead of in. */
+  /** Removes the listed guests and storages instead of adding them. */
   readonly remove: boolean;
-  /** A guest of another pool leaves that one. */
+  /** Allows moving a guest that already belongs to another pool. */
   readonly allowMove: boolean;
 }
 
-/** What of a pool's members still exists; what does not is no reason to keep the pool. */
+/**
+ * Predicates that report whether a pool member still exists. Deleted members do not block removal of the
+ * pool.
+ */
 export interface Existing {
   readonly guest: (vmid: number) => boolean;
   readonly storage: (storage: string) => boolean;
 }
 
-/** Throws 'exists', or 'not-found' when the pool around it is missing. */
+/** Throws 'exists' if the pool already exists, or 'not-found' if its parent pool does not. */
 export async function createPool(
   store: ConfigStore,
   id: string,
@@ -48,8 +52,8 @@ export async function createPool(
 }
 
 /**
- * Changes a pool. `demandTake` is asked before a guest is taken out of another pool, and throws when the caller may
- * not.
+ * Updates a pool. `authorizeMoveFrom` is called before a guest is moved out of another pool and must throw if
+ * the caller lacks permission.
  */
 export async function changePool(
   store: ConfigStore,
@@ -68,7 +72,8 @@ export async function changePool(
 }
 
 /**
- * Users with permissions on the pool get them on its new members: `author` must be able to grant these, also to itself.
+ * Throws unless `author` could grant the permissions that users of the pool gain on its new members. This
+ * includes permissions that `author` gains.
  */
 function demandMembers(
   before: UserConfigView,
@@ -134,7 +139,7 @@ function putIn(
   }
 }
 
-/** Removes a pool with its access rules. Throws 'state' while something is in it. */
+/** Removes a pool and its ACL rules. Throws 'state' if the pool is not empty. */
 export async function removePool(
   store: ConfigStore,
   id: string,
@@ -163,7 +168,7 @@ function firstInside(config: UserConfig, id: string, pool: Pool, existing: Exist
   return storage === undefined ? undefined : `storage '${storage}'`;
 }
 
-/** Puts a guest into a pool. The caller has checked the permissions. */
+/** Adds a guest to a pool. The caller must check permissions. */
 export async function addToPool(
   store: ConfigStore,
   pool: string,
@@ -175,18 +180,18 @@ export async function addToPool(
   });
 }
 
-/** Throws 'not-found' for a pool that does not exist. */
+/** Throws 'not-found' if the pool does not exist. */
 export function demandPool(store: ConfigStore, pool: string): void {
   requirePool(readUserConfig(store), pool);
 }
 
-/** The pool that a guest is in. */
+/** Returns the pool that contains the guest, if any. */
 export function poolOf(config: UserConfigView, vmid: number): string | undefined {
   for (const [id, pool] of config.pools) if (pool.vms.has(vmid)) return id;
   return undefined;
 }
 
-/** The pools that a guest or storage is in, by its ACL path. */
+/** Returns the pools that contain the guest or storage at the given ACL path. */
 export function poolsAround(config: UserConfigView, path: string): string[] {
   const [, kind, id] = path.split('/');
   if (id === undefined || (kind !== 'vms' && kind !== 'storage')) return [];
@@ -195,7 +200,7 @@ export function poolsAround(config: UserConfigView, path: string): string[] {
     .map(([pool]) => pool);
 }
 
-/** Throws RyokanError 'not-found'. */
+/** Returns the pool, or throws RyokanError 'not-found'. */
 export function requirePool<C extends UserConfigView>(
   config: C,
   id: string,

@@ -1,4 +1,4 @@
-/** Own roles: named sets of privileges beside the built-in ones. */
+/** Manages custom roles, which are named sets of privileges in addition to the built-in roles. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -13,7 +13,8 @@ export async function createRole(
   privs: readonly Privilege[],
   author: string,
 ): Promise<void> {
-  // Built-in roles of later versions are named so; an own one of that name would change its meaning on an upgrade.
+  // The prefix is reserved for future built-in roles. A custom role with such a name could change meaning
+  // after an upgrade.
   if (/^PVE/i.test(id)) {
     throw new RyokanError(
       'parameter',
@@ -28,7 +29,7 @@ export async function createRole(
   });
 }
 
-/** Replaces the privileges of a role, or adds to them with `append`. */
+/** Replaces the privileges of a role, or adds to them if `append` is set. */
 export async function changeRole(
   store: ConfigStore,
   id: string,
@@ -44,7 +45,10 @@ export async function changeRole(
   });
 }
 
-/** Everybody who has the role gets what it gets, wherever it was given. */
+/**
+ * A role change affects every subject that has the role, so authorize it for each subject and path where the
+ * role is assigned.
+ */
 function demandRoleChange(before: UserConfigView, after: UserConfigView, author: string, role: string): void {
   for (const [path, node] of before.acl) {
     const groups = [...node.groups].map(([group, flags]) => [`@${group}`, flags] as const);
@@ -53,7 +57,7 @@ function demandRoleChange(before: UserConfigView, after: UserConfigView, author:
   }
 }
 
-/** Removes a role and the access rules that give it. */
+/** Removes a role and the ACL rules that assign it. */
 export async function removeRole(store: ConfigStore, id: string, author: string): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
     requireOwnRole(config, id);

@@ -1,4 +1,7 @@
-/** Writes `user.cfg`; user-config.ts has the format. The order of everything is fixed, so that equal content is equal text. */
+/**
+ * Serializes `user.cfg`. See user-config.ts for the format. The output is sorted so that equal content always
+ * produces identical text.
+ */
 import type { AclNode, RoleFlags, UserConfigView, View } from './user-config.ts';
 
 export function formatUserConfig(config: UserConfigView): string {
@@ -26,7 +29,7 @@ function* userLines(config: UserConfigView): Iterable<string> {
   }
 }
 
-/** One line for all who have the same roles with the same propagation on a path. */
+/** Formats the ACL of one path. Subjects with the same roles and propagate flag share a line. */
 function aclLines(path: string, node: View<AclNode>): string[] {
   const lines: string[] = [];
   for (const propagate of [false, true]) {
@@ -63,7 +66,7 @@ const list = (values: Iterable<string>): string => [...values].sort().join(',');
 
 const isPlain = /^[\x20-\x24\x26-\x39\x3b-\x7e]*$/;
 
-/** Control characters, non-ASCII, the separator `:` and the escape `%` as percent-encoded UTF-8. */
+/** Percent-encodes control characters, non-ASCII characters (as UTF-8), `:` and `%`. */
 function encode(text: string): string {
   if (isPlain.test(text)) return text;
   return text.replace(/[^\x20-\x24\x26-\x39\x3b-\x7e]+/gu, (part) =>

@@ -4,7 +4,7 @@ import { heldOn } from './permissions.ts';
 import { copyUserConfig, parseUserConfig, rolePrivileges } from './user-config.ts';
 import { formatUserConfig } from './user-config-text.ts';
 
-/** As a node of the public product writes it. */
+/** A user.cfg as written by Proxmox VE. */
 const foreign = `user:admin@pve:1:1893456000:Ada:Lovelace:ada@example.com:on call%3A day:x:
 token:admin@pve!ci:0:1:builds:
 token:admin@pve!mon:1893456000:0::
@@ -113,7 +113,7 @@ describe('user.cfg', () => {
     expect(config.problems).toHaveLength(2);
     expect(heldOn(config, 'gone@pve', '/').set.size).toBe(0);
     expect(heldOn(config, 'root@pam!gone', '/').set.size).toBe(0);
-    // Dropping the rule for a lost role would let a wider one from further up hold again.
+    // Dropping the rule for a missing role would let a broader rule on a parent path apply again.
     expect(formatUserConfig(config).match(/acl:.*/g)).toEqual([
       'acl:1:/:@gone:PVEAdmin:',
       'acl:1:/:gone@pve:PVEAdmin:',

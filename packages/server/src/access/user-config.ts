@@ -1,6 +1,6 @@
 /**
- * `user.cfg`: users, API tokens, groups, pools, own roles and the access control list, in the text format of
- * Proxmox VE: one record a line, fields separated by colons, lists by commas.
+ * `user.cfg` stores users, API tokens, groups, pools, custom roles and the ACL in the Proxmox VE text format.
+ * Each line is one record, with colon-separated fields and comma-separated lists.
  *
  *     user:<user@realm>:<enable>:<expire>:<firstname>:<lastname>:<email>:<comment>:<keys>:
  *     token:<user@realm>!<id>:<expire>:<privsep>:<comment>:
@@ -9,8 +9,8 @@
  *     role:<id>:<privileges>:
  *     acl:<propagate>:<path>:<users, @groups, tokens>:<roles>:
  *
- * Times are seconds since the epoch, 0 = never. Lines that cannot be understood are kept and written back as they
- * were, so that a document of a newer version survives a change made here; they grant nothing.
+ * Times are in seconds since the epoch, and 0 means never. Unparsable lines grant nothing but are written
+ * back unchanged, so that content from a newer version survives an edit.
  */
 import { builtinRoles, type Privilege, privileges } from '@ryokan/api/privileges.ts';
 import { checkFormat, splitList } from '@ryokan/api/schema/formats.ts';
@@ -18,7 +18,10 @@ import { normalizeAclPath } from './acl-path.ts';
 
 export interface Token {
   expire: number;
-  /** True: the token has rights of its own, never more than its user's. False: it has its user's. */
+  /**
+   * If true, the token has its own permissions, limited to those of its user. If false, it has all of its
+   * user's permissions.
+   */
   privsep: boolean;
   comment: string;
 }
@@ -30,9 +33,9 @@ export interface User {
   lastname: string;
   email: string;
   comment: string;
-  /** Reference to second factors; `x` means that priv/tfa.cfg has them. */
+  /** Reference to second factors. `x` means that they are stored in priv/tfa.cfg. */
   keys: string;
-  /** By the part of the token id after `!`. */
+  /** Keyed by the part of the token ID after `!`. */
   tokens: Map<string, Token>;
 }
 
@@ -47,10 +50,10 @@ export interface Pool {
   storages: Set<string>;
 }
 
-/** Role to "holds below this path too". */
+/** Maps each role to its propagate flag. */
 export type RoleFlags = Map<string, boolean>;
 
-/** The entries on one path, by user id, group id and full token id. */
+/** The ACL entries on one path, keyed by user ID, group ID and full token ID. */
 export interface AclNode {
   users: Map<string, RoleFlags>;
   groups: Map<string, RoleFlags>;
@@ -61,16 +64,16 @@ export interface UserConfig {
   users: Map<string, User>;
   groups: Map<string, Group>;
   pools: Map<string, Pool>;
-  /** Own roles; the built-in ones are not in here, see `rolePrivileges`. */
+  /** Custom roles only. Use `rolePrivileges` to include the built-in roles. */
   roles: Map<string, Set<Privilege>>;
   acl: Map<string, AclNode>;
-  /** Lines that were not understood, as they stand. */
+  /** Unparsable lines, kept verbatim. */
   unknown: string[];
-  /** What was wrong with them and with parts of other lines, for the log. */
+  /** Problems found while parsing, for logging. */
   problems: string[];
 }
 
-/** A value that is only looked at: what the cache hands out. */
+/** Deep read-only version of a type, used for values shared through the cache. */
 export type View<T> =
   T extends Map<infer K, infer V>
     ? ReadonlyMap<K, View<V>>
@@ -89,7 +92,7 @@ export function newUser(fields: Partial<User> = {}): User {
   return { enable: true, expire: 0, ...text, tokens: new Map(), ...fields };
 }
 
-/** The privileges of a role, built-in or own; undefined when there is no such role. */
+/** Returns the privileges of a built-in or custom role, or undefined if the role does not exist. */
 export function rolePrivileges(config: UserConfigView, role: string): ReadonlySet<Privilege> | undefined {
   return builtin.get(role) ?? config.roles.get(role);
 }
@@ -102,7 +105,7 @@ const knownPrivileges: ReadonlySet<string> = new Set(privileges);
 
 export const isPrivilege = (text: string): text is Privilege => knownPrivileges.has(text);
 
-/** The node of `path`, made when there is none. */
+/** Returns the ACL node for `path`, creating it if necessary. */
 export function aclNode(config: UserConfig, path: string): AclNode {
   const found = config.acl.get(path);
   if (found) return found;
@@ -111,17 +114,23 @@ export function aclNode(config: UserConfig, path: string): AclNode {
   return node;
 }
 
-/** `user@realm!id` in two parts; undefined for anything else. */
+/** Splits `user@realm!id` into user and token name. Returns undefined if the text is not a token ID. */
 export function splitTokenId(text: string): { user: string; token: string } | undefined {
   const at = text.lastIndexOf('!');
   if (at < 0 || checkFormat('pve-tokenid', text) !== undefined) return undefined;
   return { user: text.slice(0, at), token: text.slice(at + 1) };
 }
 
-/** References point to records that may stand further down, so the kinds of lines are read in order of dependence. */
+/**
+ * Line kinds in dependency order. They are parsed in this order because a line may refer to a record further
+ * down in the file.
+ */
 const kinds = ['user', 'token', 'role', 'group', 'pool', 'acl'] as const;
 
-/** Never throws: what is not understood grants nothing and is told in `problems`. root@pam is always there. */
+/**
+ * Never throws. Invalid content grants nothing and is reported in `problems`. The result always contains
+ * root@pam.
+ */
 export function parseUserConfig(text: string): UserConfig {
   const config: UserConfig = {
     users: new Map([[rootUser, newUser()]]),
@@ -151,7 +160,7 @@ export function parseUserConfig(text: string): UserConfig {
   return config;
 }
 
-/** A copy to change; much cheaper than reading the text again. */
+/** Returns a mutable deep copy, which is much cheaper than parsing the text again. */
 export function copyUserConfig(config: UserConfigView): UserConfig {
   const copyOf = <V, C>(map: ReadonlyMap<string, V>, copy: (value: V) => C): Map<string, C> => {
     const result = new Map<string, C>();
@@ -181,7 +190,7 @@ export function copyUserConfig(config: UserConfigView): UserConfig {
   };
 }
 
-/** Reads the fields of one line into the configuration, or returns what is wrong with the line as a whole. */
+/** Parses the fields of one line into the config. Returns an error message if the whole line is invalid. */
 type Reader = (config: UserConfig, fields: readonly string[]) => string | undefined;
 
 const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'acl', Reader>> = {
@@ -210,7 +219,8 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
     if (!parts || !user) return 'token of no known user';
     const time = readTime(expire);
     if (time === undefined) return 'invalid time of expiry';
-    // Only a plain 0 gives all rights of the user: a damaged field must not widen them.
+    // Only an explicit 0 disables privilege separation, so that a corrupt field cannot widen the token's
+    // permissions.
     user.tokens.set(parts.token, { expire: time, privsep: privsep !== '0', comment: decode(comment) });
     return undefined;
   },
@@ -255,7 +265,7 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
     if (path === undefined) return 'invalid path';
     if (propagate !== '0' && propagate !== '1') return 'invalid propagate flag';
     for (const role of splitList(roles)) {
-      // The rule stays: without it, a wider one from further up the path would hold again.
+      // Keep the rule. Without it, a broader rule on a parent path would apply again.
       if (rolePrivileges(config, role) === undefined) {
         config.problems.push(`user.cfg: access rule on ${path}: there is no role '${role}'`);
       }
@@ -268,8 +278,8 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
 };
 
 /**
- * The roles of `name` (`@group`, `user@realm` or `user@realm!token`) on a path. Whether there is anybody of that name does not
- * matter: rules wait for users and groups that a directory removes and brings back.
+ * Returns the roles of `name` (`@group`, `user@realm` or `user@realm!token`) on a path. The subject does not
+ * have to exist, because a directory sync may remove users and groups and restore them later.
  */
 function aclEntries(config: UserConfig, path: string, name: string): RoleFlags {
   const node = aclNode(config, path);
@@ -277,7 +287,7 @@ function aclEntries(config: UserConfig, path: string, name: string): RoleFlags {
   return entriesOf(splitTokenId(name) ? node.tokens : node.users, name);
 }
 
-/** The roles under `name`, an empty set of them when there are none yet. */
+/** Returns the roles stored under `name`, creating an empty entry if necessary. */
 export function entriesOf(entries: Map<string, RoleFlags>, name: string): RoleFlags {
   const found = entries.get(name);
   if (found) return found;
@@ -291,13 +301,13 @@ function readTime(text: string | undefined): number | undefined {
   return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-/** Free text is stored as UTF-8, percent-encoded where it is not plain ASCII or would break the line. */
+/** Decodes free text, which is stored as UTF-8 with non-ASCII characters and separators percent-encoded. */
 function decode(text = ''): string {
   if (!text.includes('%')) return text;
   try {
     return decodeURIComponent(text.replace(/%(?![0-9a-fA-F]{2})/g, '%25'));
   } catch {
-    // Bytes that are no UTF-8: shown as they stand rather than lost.
+    // Invalid UTF-8. Return the encoded text instead of losing it.
     return text;
   }
 }

@@ -1,13 +1,14 @@
-/** Names that come from outside (directories, OpenID providers) and become user and group ids. */
+/** Converts names from external sources (directories, OpenID providers) to user and group IDs. */
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
-/** As in the parameters of /access/users. */
+/** Same limit as in the parameters of /access/users. */
 const longestUserId = 64;
 
 /**
- * The id `name@realm`, or what is wrong with the name: user.cfg separates by colons and commas, an `@` in front names a
- * group and `!` a token. Stricter than the format of user ids in control characters.
+ * Returns the ID `name@realm`, or the reason why the name is invalid. In user.cfg, colons and commas are
+ * separators, a leading `@` marks a group and `!` marks a token. This check is stricter about control
+ * characters than the user ID format.
  */
 export function userIdOf(name: string, realm: string): { readonly id: string } | { readonly problem: Text } {
   if (name === '') return { problem: msg('access.nameEmpty')`the name is empty` };
@@ -26,11 +27,11 @@ export function userIdOf(name: string, realm: string): { readonly id: string } |
     : { problem: msg('access.nameInvalid')`invalid format` };
 }
 
-/** The id `name-realm` of a group, or undefined when the name cannot be part of one. */
+/** Returns the group ID `name-realm`, or undefined if the name does not form a valid ID. */
 export function groupIdOf(name: string, realm: string): string | undefined {
   const id = `${name}-${realm}`;
   return name !== '' && id.length <= 128 && checkFormat('pve-groupid', id) === undefined ? id : undefined;
 }
 
-/** A name from outside as it may stand in a log: no control characters, not endless. */
+/** Sanitizes an untrusted name for logging by replacing control characters and truncating it. */
 export const shownName = (name: string): string => name.replace(/[\p{C}]/gu, '?').slice(0, 80);

@@ -1,4 +1,4 @@
-/** Users and groups: making, changing and removing them with everything that hangs on them. */
+/** Creates, updates and removes users and groups, along with their dependent data. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -17,7 +17,7 @@ import {
   type UserConfigView,
 } from './user-config.ts';
 
-/** What can be set on a user; what is not given stays. */
+/** Settable user fields. Omitted fields are left unchanged. */
 export interface UserFields {
   readonly enable?: boolean | undefined;
   readonly expire?: number | undefined;
@@ -33,7 +33,7 @@ export interface NewUser extends UserFields {
   readonly password?: string | undefined;
 }
 
-/** Throws RyokanError 'exists', or 'not-found' for an unknown realm or group. */
+/** Throws RyokanError 'exists' if the user exists, or 'not-found' for an unknown realm or group. */
 export async function createUser(
   store: ConfigStore,
   id: string,
@@ -42,7 +42,7 @@ export async function createUser(
 ): Promise<void> {
   const { name, realm } = splitUserId(id);
   const { type } = requireRealm(store, realm);
-  // For realm pve, user and password become visible together; other realms keep passwords elsewhere.
+  // In the pve realm, the user and password are committed together. Other realms store passwords elsewhere.
   const hash = user.password !== undefined && type === 'pve' ? await hashPassword(user.password) : undefined;
   await editAccess(store, author, ({ config, before, shadow }) => {
     if (config.users.has(id))
@@ -50,16 +50,19 @@ export async function createUser(
     config.users.set(id, newUser());
     setFields(requireUser(config, id), user);
     for (const group of user.groups ?? []) join(config, before, author, id, group);
-    // Rules may be there already: of somebody of the same name, or written by hand.
+    // ACL rules for this ID may already exist, left by an earlier user of the same name or written by hand.
     demandManage(before, author, id, { ...config });
-    // A hash left behind by somebody of the same name would be a password nobody set.
+    // Do not let the new user inherit a password hash left by an earlier user of the same name.
     if (type === 'pve') shadow.delete(name);
     if (hash !== undefined) shadow.set(name, hash);
   });
   if (user.password !== undefined && hash === undefined) await setPassword(store, id, user.password, author);
 }
 
-/** `groups` replaces the user's groups, or adds to them with `append`. Throws RyokanError 'not-found'. */
+/**
+ * Updates a user. `groups` replaces the user's groups, or adds to them if `append` is set. Throws RyokanError
+ * 'not-found' for an unknown user or group.
+ */
 export async function changeUser(
   store: ConfigStore,
   id: string,
@@ -90,14 +93,20 @@ export async function changeUser(
   });
 }
 
-/** Puts a user into a group. Throws RyokanError 'forbidden' when that hands out more than `author` may. */
+/**
+ * Adds a user to a group. Throws RyokanError 'forbidden' if the group has privileges that `author` may not
+ * grant.
+ */
 function join(config: UserConfig, before: UserConfigView, author: string, user: string, id: string): void {
   const group = requireGroup(config, id);
   if (!before.groups.get(id)?.users.has(user)) demandManage(before, author, `@${id}`);
   group.users.add(user);
 }
 
-/** Removes a user with tokens, memberships, access rules and password. Throws RyokanError 'not-found'. */
+/**
+ * Removes a user along with their tokens, group memberships, ACL rules and password. Throws RyokanError
+ * 'not-found' for an unknown user.
+ */
 export async function removeUser(store: ConfigStore, id: string, author: string): Promise<void> {
   await editAccess(store, author, (state) => {
     requireUser(state.config, id);
@@ -108,7 +117,7 @@ export async function removeUser(store: ConfigStore, id: string, author: string)
   });
 }
 
-/** Takes a user out of the documents with everything that hangs on it; with `keepRules` the access rules stay. */
+/** Removes a user and all dependent data from `state`. ACL rules are kept if `keepRules` is set. */
 export function removeUserFrom(state: AccessState, id: string, keepRules = false): void {
   const { config, shadow, tfa } = state;
   const { name, realm } = splitUserId(id);
@@ -121,7 +130,7 @@ export function removeUserFrom(state: AccessState, id: string, keepRules = false
   config.users.delete(id);
 }
 
-/** Takes a token out of its user, the access rules and the secrets. */
+/** Removes a token and its secret, and its ACL rules unless `keepRules` is set. */
 export function forgetToken(
   { config, secrets }: AccessState,
   user: string,
@@ -134,7 +143,10 @@ export function forgetToken(
   secrets.delete(id);
 }
 
-/** Sets a password where the user's realm keeps it, and logs the user out everywhere. Throws RyokanError, 'unsupported' when the realm keeps none here. */
+/**
+ * Sets a password in the user's realm and ends all of the user's sessions. Throws RyokanError, with code
+ * 'unsupported' if the realm manages passwords externally.
+ */
 export async function setPassword(
   store: ConfigStore,
   id: string,
@@ -145,7 +157,7 @@ export async function setPassword(
   const { type } = requireRealm(store, realm);
   demandManage(readUserConfig(store), author, id);
   await realmDriver(type).setPassword(store, name, password, author);
-  // For realm pve the change of the document has done so.
+  // In the pve realm, writing the new hash has already ended the sessions.
   if (type !== 'pve') await editAccess(store, author, ({ sessions }) => endAllOf(sessions, id));
 }
 
@@ -158,7 +170,7 @@ function setFields(user: User, fields: UserFields): void {
   }
 }
 
-/** Throws RyokanError 'not-found'. */
+/** Returns the user, or throws RyokanError 'not-found'. */
 export function requireUser(config: UserConfig, id: string): User {
   const user = config.users.get(id);
   if (!user) throw new RyokanError('not-found', msg('access.noUser')`no such user ('${id}')`);
@@ -192,20 +204,20 @@ export async function changeGroup(
   });
 }
 
-/** Removes a group with its access rules; its members stay. */
+/** Removes a group and its ACL rules. Its members are not deleted. */
 export async function removeGroup(store: ConfigStore, id: string, author: string): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
     const { users } = requireGroup(config, id);
     demandManage(before, author, `@${id}`);
     const paths = [...config.acl].filter(([, node]) => node.groups.delete(id)).map(([path]) => path);
     config.groups.delete(id);
-    // A rule that is gone may have kept wider ones away.
+    // Removing a rule can grant privileges, because it may have overridden a broader rule.
     const after = { ...config };
     for (const path of paths) for (const user of users) demandRightsChange(before, after, author, user, path);
   });
 }
 
-/** Throws RyokanError 'not-found'. */
+/** Returns the group, or throws RyokanError 'not-found'. */
 export function requireGroup(config: UserConfig, id: string): Group {
   const group = config.groups.get(id);
   if (!group) throw new RyokanError('not-found', msg('access.noGroup')`group '${id}' does not exist`);

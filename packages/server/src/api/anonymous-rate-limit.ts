@@ -1,18 +1,19 @@
 /**
- * How often an address may call without a login: each such call costs the node work (a password's hash, a provider that
- * is asked) and costs its sender nothing. Calls with a login are never counted nor refused, so nobody who is in is put
- * out; and loopback addresses are not limited, as everybody behind a proxy on this node would share one.
+ * Per-address rate limit for unauthenticated requests. Such requests are cheap to send but expensive to
+ * handle (password hashing, queries to an identity provider). Authenticated requests are never counted or
+ * refused, so logged-in users cannot be locked out. Loopback addresses are exempt, because all clients behind
+ * a proxy on this node would share one limit.
  */
 
-/** Calls at once, and a second after that. */
+/** Token bucket size and refill rate, in requests. */
 const burst = 300;
 const perSecond = 10;
-/** Addresses that are remembered; beyond it those are forgotten that were seen first. */
+/** Maximum number of tracked addresses. The least recently seen address is evicted first. */
 const maxAddresses = 10_000;
 
 interface Bucket {
   left: number;
-  /** Milliseconds. */
+  /** Time of the last update, in ms. */
   time: number;
 }
 
@@ -21,7 +22,10 @@ export class AnonymousLimit {
 
   constructor(private readonly clock: () => number = Date.now) {}
 
-  /** Counts a call. Seconds until the address may call again; 0 = this one may. */
+  /**
+   * Counts a request. Returns 0 if it is allowed, otherwise the number of seconds until the address may
+   * retry.
+   */
   take(address: string): number {
     const name = networkOf(address);
     if (name === undefined) return 0;
@@ -41,7 +45,10 @@ export class AnonymousLimit {
   }
 }
 
-/** IPv6 addresses by their /64, of which one client has all. Undefined for this node itself. */
+/**
+ * Returns the rate limit key for an address, or undefined for a local one. IPv6 addresses are grouped by /64,
+ * because a single client controls the whole prefix.
+ */
 function networkOf(address: string): string | undefined {
   const plain = address.replace(/^::ffff:(?=\d+\.)/i, '').replace(/%.*$/, '');
   if (plain === '::1' || plain.startsWith('127.') || !/[.:]/.test(plain)) return undefined;

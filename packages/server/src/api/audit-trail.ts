@@ -1,4 +1,7 @@
-/** What the audit log is told of a call: who, what, from where, with which result; never a secret. */
+/**
+ * Builds the audit log record for an API call: user, operation, client address and result. Secrets are never
+ * recorded.
+ */
 import { createHmac } from 'node:crypto';
 import { auditedAs } from '@ryokan/api/audited.ts';
 import { isTooEarly, messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -7,7 +10,7 @@ import type { TSchema } from '@ryokan/api/schema/types.ts';
 import type { AuditEvent, AuditResult } from '../access/audit/audit-record.ts';
 import type { RequestHead } from './request.ts';
 
-/** What the dispatcher learns of a call on its way. */
+/** Details that the dispatcher collects while it handles a call. */
 export interface Trail {
   user?: string;
   session?: string | undefined;
@@ -16,12 +19,15 @@ export interface Trail {
   method?: Method;
   params?: Readonly<Record<string, unknown>>;
   upid?: string;
-  /** It asks only what would change. */
+  /** True if the call only previews its changes. */
   isDryRun?: boolean;
   error?: unknown;
 }
 
-/** Refusals of callers who are not logged in, by address: records a minute. More are counted. */
+/**
+ * Maximum number of refusals recorded per minute and address for unauthenticated callers. Further refusals
+ * are only counted.
+ */
 const refusalsPerMinute = 30;
 const maxAddresses = 1000;
 const longestValue = 200;
@@ -30,13 +36,16 @@ const longestReason = 500;
 export class AuditTrail {
   private readonly refusals = new Map<string, { since: number; count: number; skipped: number }>();
 
-  /** `key` makes the digests of confidential texts: without it nobody can find out a short text by trying. */
+  /**
+   * `key` is the HMAC key for digests of confidential values. It prevents short values from being recovered
+   * by brute force.
+   */
   constructor(
     private readonly add: (event: AuditEvent) => void,
     private readonly key: Buffer,
   ) {}
 
-  /** Changing calls and refusals are recorded, reading is not. */
+  /** Records mutating calls and refusals. Successful reads are not recorded. */
   record(head: RequestHead, remote: string, trail: Trail): void {
     const { user = '', session, method, params, upid, error } = trail;
     const result = resultOf(error);
@@ -61,7 +70,10 @@ export class AuditTrail {
     });
   }
 
-  /** How many were passed over before this one; undefined when this one is too. */
+  /**
+   * Counts a refusal. Returns the number of earlier refusals that were skipped, or undefined if this one must
+   * be skipped too.
+   */
   private countRefusal(remote: string): number | undefined {
     const now = Date.now();
     const known = this.refusals.get(remote);
@@ -90,9 +102,10 @@ function isWorthARecord(
   result: AuditResult,
   user: string,
 ): boolean {
-  // The first phase of an upload only asks; the second one acts.
+  // The first phase of an upload only validates the request. The second phase makes the change.
   if (head.upload?.phase === 'begin' && result === 'ok') return false;
-  // A page that asks without a login is no event; a wrong ticket or a missing right is.
+  // Ignore reads without credentials, which the UI sends before login. Record invalid tickets and missing
+  // permissions.
   if (head.method === 'GET') return result === 'refused' && (user !== '' || hasCredentials(head));
   return ['POST', 'PUT', 'DELETE'].includes(head.method) && (method !== undefined || result === 'refused');
 }
@@ -100,12 +113,12 @@ function isWorthARecord(
 const hasCredentials = (head: RequestHead): boolean =>
   head.authorization !== undefined || /PVEAuthCookie=[^;\s]/.test(head.cookie ?? '');
 
-/** Stands for what was typed into a login's name field and is no user id. */
+/** Placeholder for a login name that is not a valid user ID. */
 const nameless = '?';
 
 /**
- * The user that a login named: there is no caller yet. People type passwords into the name field: only user ids are
- * kept.
+ * Returns the user named in a login request, which has no authenticated caller yet. Only valid user IDs are
+ * kept, because users sometimes type their password into the name field.
  */
 function claimedUser(method: Method | undefined, params: Readonly<Record<string, unknown>> = {}): string {
   if (method?.id !== 'access.login') return '';
@@ -114,7 +127,10 @@ function claimedUser(method: Method | undefined, params: Readonly<Record<string,
   return /^[^\s:/]{1,60}@[A-Za-z][\w.-]{1,31}$/.test(name) ? name : nameless;
 }
 
-/** For the log: the text without line ends and other commands to a terminal. */
+/**
+ * Replaces newlines and other control characters with spaces and truncates the string, so that it is safe to
+ * log.
+ */
 const plain = (text: string, length: number): string =>
   text
     .replace(/\p{Cc}+/gu, ' ')
@@ -132,14 +148,14 @@ function pathOf(url: string): string {
   return path.replace(/^\/api2\/\w+/, '') || '/';
 }
 
-/** Names of what is never written, also where a schema forgets to say so. */
+/** Parameter names whose values are never logged, even if the schema does not mark them as secret. */
 const secretName =
   /pass(?:word|phrase)?$|secret|keyring|private|ticket|token-?value|client-key|encryption-key|^otp$/i;
 const hidden = '***';
 
 /**
- * Parameters as they came, without those of the path, secrets hidden, confidential ones as digests, long ones cut,
- * unknown ones by name only.
+ * Returns the parameters in a form that is safe to log. Omits path parameters, masks secret and unknown
+ * values, replaces confidential values with digests and truncates long values.
  */
 export function withoutSecrets(
   method: Method,
@@ -164,7 +180,7 @@ export const isSecretParameter = (name: string, schema: TSchema): boolean =>
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
 
-/** Equal texts have equal digests. */
+/** Returns a keyed digest, which lets readers of the log tell whether two values are equal. */
 function digestOf(value: unknown, key: Buffer): string {
   const text = textOf(value);
   const digest = createHmac('sha256', key).update(text).digest('hex').slice(0, 32);
@@ -173,7 +189,7 @@ function digestOf(value: unknown, key: Buffer): string {
 
 function shortened(value: unknown): unknown {
   if (typeof value === 'number' || typeof value === 'boolean' || value === null) return value;
-  // URLs may carry a password, and signatures in their query.
+  // URLs can contain a password, and their query string can contain a signature.
   const safe = textOf(value)
     .replace(/:\/\/[^/\s@]+@/g, `://${hidden}@`)
     .replace(/(:\/\/[^\s?]+\?)\S+/g, `$1${hidden}`);

@@ -40,7 +40,9 @@ function caller(user: string): Caller {
   return { user, isRoot: user === 'root@pam', can, demand };
 }
 
-/** '' when allowed, else the message, with the parameter errors. */
+/**
+ * Returns '' if the call is allowed. Otherwise returns the parameter errors as JSON, or the error message.
+ */
 function answer(user: string, permission: Permission, params: Record<string, unknown> = {}): string {
   try {
     authorize(permission, params, caller(user), users);

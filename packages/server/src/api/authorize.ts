@@ -1,6 +1,6 @@
 /**
- * Evaluates the permission rule of a method. Runs before the parameters are checked, so nothing is taken for granted
- * about them: a rule whose parameter is missing or malformed refuses.
+ * Evaluates the permission rule of an API method. This runs before parameter validation, so parameters are
+ * untrusted. A rule denies access if a parameter that it needs is missing or malformed.
  */
 import { showValue } from '@ryokan/api/check-value.ts';
 import { forbidden, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
@@ -14,12 +14,13 @@ import type { Call } from './handler-table.ts';
 
 type Params = Readonly<Record<string, unknown>>;
 
-/** The part of a call that rules look at. */
+/** The subset of `Call` that permission rules need. */
 export type Caller = Pick<Call, 'user' | 'isRoot' | 'can' | 'demand'>;
 
 /**
- * Returns when the caller may call. Throws RyokanError 'forbidden' with the text that clients know, ParameterError when
- * a parameter that the rule needs is missing or no part of a path, 'not-found' for a user that does not exist.
+ * Checks that the caller satisfies the rule. Throws RyokanError 'forbidden' with the message that clients
+ * expect if not, and 'not-found' if the target user does not exist. Throws ParameterError if a parameter that
+ * the rule needs is missing or is not a valid path segment.
  */
 export function authorize(
   permission: Permission,
@@ -54,18 +55,18 @@ function demandPrivileges(rule: Perm, params: Params, caller: Caller): void {
     if (!caller.can(path, rule.privs, true)) throw forbidden(path, rule.privs);
     return;
   }
-  // The text names the first privilege that is missing, not all that the method wants.
+  // The error names only the first missing privilege, not every privilege that the method requires.
   for (const priv of rule.privs) if (!caller.can(path, [priv])) throw forbidden(path, [priv]);
 }
 
-/** Below these paths the right to make things is a right to hand them out. */
+/** Under these path prefixes, the allocate privilege also allows granting permissions. */
 const allocating: readonly (readonly [start: string, priv: Privilege])[] = [
   ['/storage/', 'Datastore.Allocate'],
   ['/vms/', 'VM.Allocate'],
   ['/pool/', 'Pool.Allocate'],
 ];
 
-/** May the caller give out rights on this path? */
+/** Returns whether the caller may grant permissions on this path. */
 export function canModifyPath(path: string, caller: Pick<Caller, 'can'>): boolean {
   return caller.can(path, modifyPrivileges(path), true);
 }
@@ -75,12 +76,15 @@ function modifyPrivileges(path: string): Privilege[] {
   return ['Permissions.Modify', ...own];
 }
 
-/** Throws unless the caller may give out rights on this path. */
+/** Throws unless the caller may grant permissions on this path. */
 export function demandModify(path: string, caller: Pick<Caller, 'can'>): void {
   if (!canModifyPath(path, caller)) throw forbidden(path, modifyPrivileges(path));
 }
 
-/** A token is not its user: it cannot act on the user's own account. */
+/**
+ * Throws unless the caller is `user`. An API token does not count as its owner, so it cannot act on the
+ * owner's account.
+ */
 function demandSelf(user: string, caller: Caller, users: UserDirectory): void {
   demandUser(user, users);
   if (caller.user !== user) throw refused();
@@ -89,8 +93,8 @@ function demandSelf(user: string, caller: Caller, users: UserDirectory): void {
 type UserGroup = Extract<Permission, { readonly userGroup: string }>;
 
 /**
- * Rights on all groups are rights on all users. Who has them on some groups may act on the members of these, and put
- * users into these only.
+ * Privileges on `/access/groups` apply to all users. A caller with privileges on specific groups may only
+ * manage the members of those groups and may only add users to those groups.
  */
 function demandUserGroup(rule: UserGroup, params: Params, caller: Caller, users: UserDirectory): void {
   const user = userParam(rule.userGroup, params);
@@ -118,14 +122,17 @@ function groupsParam(params: Params): string[] {
   return groups;
 }
 
-/** Met when one part is. A part that cannot be judged (a parameter is missing) counts as not met. */
+/**
+ * Succeeds if at least one rule is satisfied. A rule that cannot be evaluated (missing parameter) counts as
+ * not satisfied.
+ */
 function demandOne(parts: readonly Permission[], params: Params, caller: Caller, users: UserDirectory): void {
   for (const part of parts) {
     try {
       return authorize(part, params, caller, users);
     } catch (error) {
       if (!(error instanceof RyokanError)) throw error;
-      // Nobody gets past a user that does not exist, and the caller should know why.
+      // No other rule can succeed for a user that does not exist, so report that error to the caller.
       if (error.code === 'not-found') throw error;
     }
   }
@@ -149,11 +156,11 @@ function userParam(name: string, params: Params): string {
   });
 }
 
-/** Puts parameters into a path. The result is a path of the permission tree, whatever the values are. */
+/** Substitutes parameters into a path template. Throws unless the result is a valid ACL path. */
 function fillPath(template: string, params: Params): string {
   const filled = template.replace(/\{([^}]+)\}/g, (_, name: string) => {
     const value = params[name];
-    // An empty value would ask for the path above, where the caller may well have rights.
+    // An empty value would resolve to the parent path, where the caller might have permissions.
     if (isMissing(value)) throw missing(name);
     if (typeof value !== 'string' && typeof value !== 'number') {
       throw new ParameterError({

@@ -1,4 +1,7 @@
-/** The caller and its permissions: made by the dispatcher for a handler. */
+/**
+ * Creates the `Call` object, which the dispatcher passes to a handler to describe the caller and its
+ * permissions.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { rootUser } from '../access/user-config.ts';
@@ -7,7 +10,7 @@ import type { Call } from './handler-table.ts';
 
 const always = () => true;
 
-/** What a call comes from. `source` is asked for its signal when a handler looks at it. */
+/** Origin of a call. `source.signal` is read lazily, only when a handler accesses the signal. */
 export interface CallSource
   extends Pick<
     Call,
@@ -22,13 +25,13 @@ export interface CallSource
     | 'uploadSize'
   > {
   readonly source: { readonly signal: AbortSignal };
-  /** Default: yes. */
+  /** Defaults to always true. */
   readonly isLoggedIn?: () => boolean;
-  /** Default: yes. */
+  /** Defaults to always true. */
   readonly isStillValid?: () => boolean;
 }
 
-/** What a handler knows about its caller. */
+/** Creates the caller context for a handler. */
 export function createCall(services: Services, from: CallSource): Call {
   const { access } = services;
   const { user, source, isLoggedIn = always, isStillValid = always, ...rest } = from;

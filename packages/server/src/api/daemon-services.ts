@@ -1,4 +1,7 @@
-/** What only the daemon has: live state of guests, events, consoles. Handlers of questions use it. */
+/**
+ * Services that exist only in the daemon, such as live guest state, events and consoles. Query handlers use
+ * them.
+ */
 
 import type { AuditLog } from '../access/audit/audit-log.ts';
 import type { ClusterCare } from '../cluster/etcd/maintenance.ts';
@@ -27,7 +30,7 @@ export interface DaemonServices extends Services {
   readonly events: EventHub;
   readonly audit: AuditLog;
   readonly resources: ResourceTable;
-  /** Maintenance and health of etcd. */
+  /** etcd maintenance and health checks. */
   readonly care: ClusterCare;
   /** The other nodes of the cluster. */
   readonly peers: Peers;
@@ -36,13 +39,13 @@ export interface DaemonServices extends Services {
   readonly sampler: Sampler;
   readonly balancer: Balancer;
   readonly consoles: ConsoleSessions;
-  /** Takes back a change made inside the daemon, see tasks/undo.ts. */
+  /** Rolls back a change made inside the daemon. See tasks/undo.ts. */
   readonly runUndos: (undos: readonly UndoRecord[]) => Promise<void>;
   readonly accelerator: () => AcceleratorResult;
-  /** Free space of the data folder. */
+  /** Returns the free space in the data directory. */
   readonly space: () => NodeSpace;
-  /** Stores the node's setting and tests again. */
+  /** Saves the node's accelerator setting and probes the accelerator again. */
   readonly setAccelerator: (setting: AcceleratorSetting) => Promise<AcceleratorResult>;
-  /** SHA-256 fingerprint of the node's certificate, and its text. */
+  /** The node's certificate in PEM format and its SHA-256 fingerprint. */
   readonly certificate: { readonly pem: string; readonly fingerprint: string };
 }

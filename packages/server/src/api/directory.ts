@@ -1,7 +1,13 @@
-/** Directories of the API: what stands below a path, taken from the method records, so that none is forgotten. */
+/**
+ * Builds the directory listings of the API from the method definitions, so that a listing cannot miss a child
+ * path.
+ */
 import { allMethods, type Method } from '@ryokan/api/method.ts';
 
-/** Rows for each fixed word that follows the method's own path in a record; `key` is the column that holds it. */
+/**
+ * Returns one row for each literal path segment directly below the method's path. `key` is the name of the
+ * column that holds the segment.
+ */
 export function childrenOf<K extends string>({ path }: Method, key: K): Record<K, string>[] {
   const own = segments(path);
   const names = new Set<string>();

@@ -1,6 +1,6 @@
 /**
- * One call from request to answer: find the method, authenticate, authorise, check parameters, act.
- * The gateway's and the CLI's requests come through here alike.
+ * Handles an API request: routes it to a method, authenticates, authorizes, validates the parameters and runs
+ * the handler. Requests from both the gateway and the CLI go through here.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { allMethods, type Method } from '@ryokan/api/method.ts';
@@ -26,7 +26,7 @@ import { Router } from './router.ts';
 import { clearedCookie, wantsCookie } from './session-cookie.ts';
 import { instead } from './unsupported-operations.ts';
 
-/** Handlers of streaming and console methods return one of these. */
+/** Streaming handlers return a `StreamReply`, and console handlers return a `RelayReply`. */
 export class StreamReply {
   readonly source: StreamSource;
   constructor(source: StreamSource) {
@@ -41,7 +41,7 @@ export class RelayReply {
   }
 }
 
-/** A file to save instead of JSON. */
+/** A text file that is sent as a download instead of JSON. */
 export class TextReply {
   readonly text: string;
   readonly fileName: string;
@@ -51,35 +51,38 @@ export class TextReply {
   }
 }
 
-/** A file in the spool to save; it is removed when it has been sent. */
+/** A file in the spool directory that is sent as a download and then deleted. */
 export class FileReply {
   constructor(
-    /** Name in the spool: `download-` and 32 hexadecimal digits. */
+    /** File name in the spool directory: `download-` followed by 32 hex digits. */
     readonly file: string,
     readonly fileName: string,
   ) {}
 }
 
 export interface DispatchOptions {
-  /** The Unix socket of root: the caller is root@pam. */
+  /** True if the request arrived on root's Unix socket, in which case the caller is root@pam. */
   readonly trusted?: boolean;
-  /** Aborted when the client goes away. Read late: it may be made by reading it. */
+  /**
+   * Aborted when the client disconnects. Read it only when needed, because it may be created lazily on first
+   * access.
+   */
   readonly signal: AbortSignal;
 }
 
 const formats = new Set(['json', 'extjs', 'spiceconfig']);
-/** Only plots are pictures. */
+/** The PNG format is available only for RRD graphs. */
 const isPicture = (url: { readonly format: string; readonly fragments: readonly string[] }): boolean =>
   url.format === 'png' && url.fragments.at(-1) === 'rrd';
 const verbs = new Set(['GET', 'POST', 'PUT', 'DELETE']);
 
-/** `remote`: the client's address, when another node has named it. */
+/** `remote` is the client's address, and is set only if another node forwarded the request. */
 type Caller = Pick<Identity, 'user' | 'session' | 'isStillValid'> & { readonly remote?: string };
 const always = () => true;
-/** The caller of a method that needs no login. */
+/** The caller used for methods that require no login. */
 const anybody: Caller = { user: '', isStillValid: always };
 
-/** One request on its way. */
+/** State of a request in progress. */
 interface Exchange {
   readonly head: RequestHead;
   readonly format: string;
@@ -87,14 +90,17 @@ interface Exchange {
 }
 
 export interface DispatcherParts {
-  /** What a CONNECT request to the gateway leads to, as a token of the relay socket; throws when to nothing. */
+  /**
+   * Returns the relay socket token for the target of a CONNECT request to the gateway. Throws if the target
+   * is invalid.
+   */
   readonly tunnel?: (target: string) => string;
   readonly audit?: AuditTrail;
-  /** Calls with an Idempotency-Key; without it the header has no meaning. */
+  /** Handles calls with an Idempotency-Key header. If unset, the header is ignored. */
   readonly keyed?: IdempotentCalls;
   readonly forwarder?: Forwarder;
   readonly passes?: Passes;
-  /** What is done instead of a call that the caller may make; undefined: what the call says. */
+  /** Returns the method to run in place of an authorized call, or undefined to run the call as requested. */
   readonly redirect?: (method: Method, params: Record<string, unknown>) => Redirection | undefined;
 }
 
@@ -115,7 +121,7 @@ export class Dispatcher {
   async dispatch(head: RequestHead, body: Buffer, options: DispatchOptions): Promise<HttpReply> {
     const trail: Trail = {};
     const reply = await this.answer(head, body, options, trail);
-    // Another node acts, and has the record of it.
+    // A forwarded call is audited by the node that executes it.
     if (reply.forward === undefined)
       this.parts.audit?.record(head, trail.remote ?? (options.trusted ? 'local' : head.remote), trail);
     return reply;
@@ -151,7 +157,7 @@ export class Dispatcher {
       const { user, session, isStillValid, remote = options.trusted ? 'local' : head.remote } = identify();
       Object.assign(trail, { user, session, remote });
       if (!route) throw notImplemented(head.method, `/${url.fragments.join('/')}`);
-      // Which file was received is said by the gateway alone, never by the client's query.
+      // Only the gateway may name the uploaded file. Never accept the name from the client's query string.
       if (head.upload) delete url.query.tmpfilename;
       const fields = head.upload ? { ...head.upload.fields } : parseBody(head.contentType, body);
       const raw = mergeParams(fields, url.query, route.params);
@@ -167,7 +173,7 @@ export class Dispatcher {
         confirms: head.confirms,
         source: options,
         uploadSize: head.upload?.size,
-        // A pass is good once.
+        // A forwarding token is single-use, so a forwarded caller cannot be authenticated again.
         isLoggedIn: head.pass === undefined ? () => succeeds(identify) : isStillValid,
         isStillValid,
       });
@@ -195,14 +201,14 @@ export class Dispatcher {
     try {
       this.limitRate(head.remote);
       const reply = failure(error, format, { emptyBody: true });
-      // What the browser has kept is good for nothing.
+      // Clear the browser's cookie, because it is not valid.
       return wantsCookie(head) ? { ...reply, setCookie: clearedCookie } : reply;
     } catch (tooMany) {
       return failure(tooMany, format);
     }
   }
 
-  /** Throws 'too-many' for an address that calls without a login again and again. */
+  /** Throws 'too-many' if the address has exceeded the rate limit for unauthenticated requests. */
   private limitRate(address: string): void {
     const seconds = this.anonymous.take(address);
     if (seconds === 0) return;
@@ -247,7 +253,10 @@ export class Dispatcher {
     }
   }
 
-  /** What the extensions of the contract put around a call: dry runs, keys of repeated calls, VMIDs to choose. */
+  /**
+   * Runs a call with Ryokan's API extensions applied: dry runs, idempotency keys and automatic VMID
+   * assignment.
+   */
   private async perform(
     method: Method,
     raw: Record<string, unknown>,
@@ -341,7 +350,10 @@ export class Dispatcher {
 
 let openApi: Promise<HttpReply> | undefined;
 
-/** The API's description, for anyone: it says what can be called, not what is there. Built when first asked for. */
+/**
+ * Returns the OpenAPI document, which is built on first use. It requires no login, because it describes only
+ * the API and contains no data.
+ */
 function openApiReply(): Promise<HttpReply> {
   openApi ??= import('@ryokan/api/openapi.ts').then(({ toOpenApi }) => {
     const body = Buffer.from(JSON.stringify(toOpenApi(allMethods())));
@@ -350,7 +362,10 @@ function openApiReply(): Promise<HttpReply> {
   return openApi;
 }
 
-/** The query may hold passwords and console tickets: neither a log nor an error shows it. */
+/**
+ * Strips the query string, which may contain passwords or console tickets and must not appear in logs or
+ * errors.
+ */
 const withoutQuery = (url: string): string => String(url).split('?')[0] ?? '';
 
 function succeeds(action: () => unknown): boolean {
@@ -362,7 +377,7 @@ function succeeds(action: () => unknown): boolean {
   }
 }
 
-/** No valid login: answered with an empty body. */
+/** Signals a request without valid credentials. The response has an empty body. */
 class Unauthenticated extends Error {
   readonly error: RyokanError;
   constructor(error: RyokanError) {

@@ -1,11 +1,14 @@
-/** Every changing method answers a dry run with more than its rights and parameters, or stands here with the reason. */
+/**
+ * Checks that the dry run of every mutating method does more than validate permissions and parameters.
+ * Exceptions are listed here with a reason.
+ */
 import { expect, test } from 'vitest';
 import { sharedHandlers } from '../daemon/composition.ts';
 import type { DaemonServices } from './daemon-services.ts';
 import { type Entry, HandlerTable } from './handler-table.ts';
 import { daemonHandlers } from './handlers/index.ts';
 
-/** Stands for any object: registration only makes closures, nothing of it is ever used. */
+/** A stub for any object. Registering handlers only creates closures, so the services are never used. */
 const anything: unknown = new Proxy(() => {}, {
   get: (_target, key) => (key === Symbol.toPrimitive ? () => '' : anything),
   apply: () => anything,

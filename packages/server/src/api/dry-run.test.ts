@@ -16,7 +16,10 @@ import { dryRun } from './dry-run.ts';
 import type { Entry } from './handler-table.ts';
 import { accessApi } from './handlers/access/access-api.fixture.ts';
 
-/** lead manages group team; com is in it and in another one, whose people and rules lead does not see. */
+/**
+ * `lead` manages the group `team`. `com` is in `team` and in a second group whose members and ACL entries
+ * `lead` cannot see.
+ */
 const users = `user:lead@pve:1:0::::::
 user:com@pve:1:0::::::
 user:hidden@pve:1:0::::::

@@ -1,7 +1,9 @@
 /**
- * `dry-run=1` on a changing method: the call goes as far as it can without an effect, and the answer says what it would
- * change, what blocks it and which privileges it needs. This file is the only one that runs anything of a handler for a
- * dry run: the `check` of a task, its `plan`, and handlers whose record says `dryRun: 'documents'`; all of them rehearsed.
+ * Implements `dry-run=1` for mutating methods. The call runs as far as it can without side effects, and the
+ * response reports what would change, what blocks the call and which privileges it needs.
+ *
+ * This is the only module that runs handler code for a dry run. It runs a task's `check`, any `plan`, and the
+ * handlers of methods declared with `dryRun: 'documents'`, all with the config store in dry-run mode.
  */
 import { showValue } from '@ryokan/api/check-value.ts';
 import { type ErrorBody, errorBody } from '@ryokan/api/error-body.ts';
@@ -22,25 +24,33 @@ const parameter = 'dry-run';
 
 export interface DryRunReport {
   readonly 'dry-run': 1;
-  /** The operation's id, and the type of the task that it would start. */
+  /** ID of the operation. `task` is the type of task that it would start. */
   readonly operation: string;
   readonly task?: string;
-  /** 1: the call would be accepted. A task can still fail later, for what only shows while it works. */
+  /**
+   * 1 if the call would be accepted. A task can still fail later on errors that only appear while it runs.
+   */
   readonly accepted: 0 | 1;
   readonly blocked: readonly ErrorBody[];
-  /** What was asked for, in this order, until the first that is missing. */
+  /** Privilege checks in the order they were made, up to the first missing privilege. */
   readonly needs: readonly Need[];
   readonly changes: readonly ShownChange[];
-  /** What would be done beside the documents, a sentence each. Of what nothing closer can be said: what the method is for. */
+  /**
+   * Side effects other than config changes, one sentence each. Falls back to the method's description if no
+   * details are available.
+   */
   readonly effects: readonly string[];
-  /** 1: `changes` and `effects` are all that would happen; 0: the operation does more than can be said beforehand. */
+  /**
+   * 1 if `changes` and `effects` list everything that would happen, or 0 if the operation has effects that
+   * cannot be predicted.
+   */
   readonly complete: 0 | 1;
 }
 
 interface Need {
   readonly path: string;
   readonly privileges: readonly Privilege[];
-  /** 1: one of the privileges is enough. */
+  /** 1 if any one of the privileges is sufficient. */
   readonly any?: 1;
   readonly held: 0 | 1;
 }
@@ -48,15 +58,17 @@ interface Need {
 interface ShownChange {
   readonly document: string;
   readonly change: 'create' | 'modify' | 'delete';
-  /** Lines that go (`-`) and come (`+`), as far as the caller may read them. Documents with secrets have none. */
+  /**
+   * Removed (`-`) and added (`+`) lines that the caller may read. Omitted for documents that contain secrets.
+   */
   readonly diff?: readonly string[];
-  /** How many lines were left out because they are about others. */
+  /** Number of lines omitted because the caller may not read them. */
   readonly hidden?: number;
 }
 
 /**
- * Takes `dry-run` out of the parameters of a changing method; true when it was asked for. A method that has a parameter
- * of this name by itself keeps it.
+ * Removes `dry-run` from the parameters of a mutating method and returns whether a dry run was requested.
+ * Leaves the parameter in place if the method declares its own `dry-run`.
  */
 export function takeDryRun(method: Method, raw: Record<string, unknown>): boolean {
   if (method.verb === 'GET' || parameter in method.params.properties || !(parameter in raw)) return false;
@@ -69,7 +81,10 @@ export function takeDryRun(method: Method, raw: Record<string, unknown>): boolea
   });
 }
 
-/** The report on a call that is not made. Rejects for what is no answer but a fault of the server. */
+/**
+ * Simulates a call and returns the report. A RyokanError is reported in `blocked`. Any other error is a
+ * server fault and is rethrown.
+ */
 export async function dryRun(
   services: Services,
   entry: Entry,
@@ -114,7 +129,9 @@ async function rehearseEntry(entry: Entry, params: Record<string, unknown>, call
   await planOf(entry)?.(params, caller);
 }
 
-/** What a method does as its record says it, and to what. */
+/**
+ * Returns the first sentence of the method's description, followed by the HTTP verb and the resolved path.
+ */
 function described({ description, verb, path }: Method, raw: Readonly<Record<string, unknown>>): string {
   const target = path.replace(/\{([^}]+)\}/g, (_, name: string) => String(raw[name]));
   const [sentence = description] = /^.*?[.:](?=\s|$)/s.exec(description) ?? [];
@@ -131,7 +148,7 @@ function blockOf(error: RyokanError): ErrorBody {
   return { ...body, message: body.message.trimEnd() };
 }
 
-/** The same caller, and afterwards what it was asked for. */
+/** Wraps the caller to record its privilege checks. `needs` returns the recorded checks. */
 function recording(call: Call): { caller: Call; needs: (accepted: boolean) => Need[] } {
   const asked: Need[] = [];
   const can = (path: string, privileges: readonly Privilege[], any = false): boolean => {
@@ -145,7 +162,7 @@ function recording(call: Call): { caller: Call; needs: (accepted: boolean) => Ne
       if (!can(path, privileges, any)) call.demand(path, privileges, any);
     },
   });
-  // What was asked for and not held did not matter when the call is accepted: another way led there.
+  // If the call was accepted, omit the failed checks, because other privileges were sufficient.
   return { caller, needs: (accepted) => unique(asked.filter((need) => !accepted || need.held === 1)) };
 }
 
@@ -153,10 +170,13 @@ function unique(needs: readonly Need[]): Need[] {
   return [...new Map(needs.map((need) => [JSON.stringify(need), need])).values()];
 }
 
-/** Below priv/ stand hashes of passwords and of token secrets, private keys. */
+/** Documents under priv/ contain private keys and hashes of passwords and token secrets. */
 const isSecret = (path: string): boolean => path.startsWith('priv/') || path.includes('/priv/');
 
-/** The claim of a VMID that a task's check makes is no change of its own beside the document of the guest. */
+/**
+ * Converts document changes to diffs. Omits the VMID reservation made by a task's check, because it is part
+ * of creating the guest config.
+ */
 function shownChanges(
   entry: Entry,
   changes: readonly DocumentChange[],
@@ -168,7 +188,7 @@ function shownChanges(
       const change = before === null ? 'create' : after === null ? 'delete' : 'modify';
       if (isSecret(path)) return { document: path, change };
       const lines = changedLines(before ?? '', after ?? '');
-      // Of a new document the caller has said all.
+      // A new document contains only what the caller supplied, so all of it can be shown.
       const mayRead = before === null ? () => true : readable(path);
       const diff = lines.filter((line) => mayRead(line.slice(1)));
       const hidden = lines.length - diff.length;
@@ -176,6 +196,6 @@ function shownChanges(
     });
 }
 
-/** Options whose value is a secret or its hash: shown as changed, not with the value. */
+/** Masks the value of options that hold a secret or its hash. */
 const withoutSecret = (line: string): string =>
   line.replace(/^([+-]\t?(?:cipassword|password):? ).*$/, '$1**********');

@@ -1,7 +1,8 @@
 /**
- * Calls for another node of the cluster: this node has identified the caller, the other one checks rights and parameters
- * itself. A short-lived pass names the caller (cluster/rpc/forwarding-token.ts). The gateway carries request and answer
- * (gateway/node-relay.ts); only calls of this node's command line go through the daemon.
+ * Forwards calls to another cluster node. This node authenticates the caller, and the target node checks
+ * permissions and parameters. A short-lived forwarding token identifies the caller
+ * (cluster/rpc/forwarding-token.ts). The gateway normally relays the request and response
+ * (gateway/node-relay.ts). Only calls from the local CLI are relayed by the daemon.
  */
 import type { Method } from '@ryokan/api/method.ts';
 import type { Membership } from '../cluster/membership.ts';
@@ -11,9 +12,9 @@ import { type Destination, type NodeIdentity, passHeader } from '../host/net/pee
 import type { HttpReply } from './reply.ts';
 import type { RequestHead } from './request.ts';
 
-/** Milliseconds for an answer; the clients of the public API give up after 30 s as well. */
+/** Response timeout in ms. Clients of the public API also time out after 30 s. */
 const timeout = 30_000;
-/** A node that is known not to answer gets no longer to prove the contrary (ms). */
+/** Connect timeout in ms for a node that is known to be offline. */
 const offlineTimeout = 1000;
 
 export interface ForwarderParts {
@@ -27,14 +28,14 @@ export interface ForwarderParts {
 export class Forwarder {
   constructor(private readonly parts: ForwarderParts) {}
 
-  /** The node that has to answer a call, when it is another one of the cluster. */
+  /** Returns the cluster node that must handle the call, or undefined if the call is handled locally. */
   targetOf(method: Method, raw: Readonly<Record<string, unknown>>): string | undefined {
     const node = method.proxyTo && raw[method.proxyTo];
     if (typeof node !== 'string' || node === this.parts.node) return undefined;
     return this.parts.membership.members?.nodes[node] && node;
   }
 
-  /** Where the gateway sends the call. */
+  /** Returns the address and forwarding token that the gateway needs to relay the call. */
   destination(target: string, holder: PassHolder, head: RequestHead): Destination {
     const node = this.parts.membership.members?.nodes[target];
     if (!node) throw new Error(`${target} is not a node of the cluster`);

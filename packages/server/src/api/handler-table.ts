@@ -1,6 +1,6 @@
 /**
- * Joins method records with what they do. The daemon dispatches calls by this table, a worker runs tasks by it;
- * both build it from the same `<area>Handlers` functions.
+ * Maps API method definitions to their handlers. The daemon uses the table to dispatch calls, and workers use
+ * it to run tasks. Both build it from the same `<area>Handlers` functions.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
@@ -13,47 +13,59 @@ import type { TaskContext } from '../tasks/task.ts';
 export interface Call {
   /** `user@realm`, or `user@realm!token` for an API token. */
   readonly user: string;
-  /** Address of the client; `local` for the Unix socket. */
+  /** Address of the client, or `local` for the Unix socket. */
   readonly remote: string;
-  /** Seconds between the boot of the node and the beginning of the client's connection; undefined for callers at the node itself. */
+  /** Time at which the client connected, in seconds since the node booted. Undefined for local callers. */
   readonly connectedAt?: number | undefined;
-  /** What the client calls itself and the name by which it has called this node, as far as it says so. */
+  /** The client's User-Agent and Host headers, if it sent them. */
   readonly agent?: string | undefined;
   readonly host?: string | undefined;
-  /** The session of the caller's ticket; undefined for API tokens and root's socket. */
+  /** Session of the caller's ticket. Undefined for API tokens and for root's Unix socket. */
   readonly session?: string | undefined;
-  /**
-   * A login goes into a cookie that the pages' scripts cannot read, and its ticket nowhere else: see session-cookie.ts.
-   */
+  /** If true, a login returns its ticket only in a cookie that scripts cannot read. See session-cookie.ts. */
   readonly wantsCookie?: boolean;
-  /** The client confirms changes of the firewall rules: see network/firewall/trial.ts. */
+  /** True if the client will confirm firewall rule changes. See network/firewall/trial.ts. */
   readonly confirms?: boolean | undefined;
-  /** Aborted when the client went away. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
   /** True for root@pam itself (not its tokens). */
   readonly isRoot: boolean;
-  /** Is what the caller has logged in with still good? For what goes on after the answer has begun. */
+  /**
+   * Returns whether the request's credentials are still valid. Use this for work that continues after the
+   * response has started.
+   */
   isLoggedIn(): boolean;
-  /** Does the caller's session go on, or is the token good still? For what may last longer than a ticket. */
+  /**
+   * Returns whether the caller's session or API token is still valid. Use this for work that can outlive a
+   * ticket.
+   */
   isStillValid(): boolean;
-  /** Bytes that an upload announced. */
+  /** Declared size of an upload, in bytes. */
   readonly uploadSize?: number | undefined;
-  /** Does the caller hold all of `privileges` (one of them with `any`) on this ACL path? */
+  /**
+   * Returns whether the caller has all of `privileges` on this ACL path, or at least one of them if `any` is
+   * set.
+   */
   can(path: string, privileges: readonly Privilege[], any?: boolean): boolean;
   /** Like `can`, but throws the 403 that clients expect. */
   demand(path: string, privileges: readonly Privilege[], any?: boolean): void;
-  /** Does the caller hold all of `privileges` (one of them with `any`) on every ACL path there is? */
+  /**
+   * Returns whether the caller has all of `privileges` on every ACL path, or at least one of them if `any` is
+   * set.
+   */
   canEverywhere(privileges: readonly Privilege[], any?: boolean): boolean;
 }
 
 export interface ReplyHeaders {
-  /** The text of a Set-Cookie. */
+  /** Value of the Set-Cookie header. */
   readonly setCookie?: string;
-  /** The client's next call has to come over another connection. */
+  /** Closes the connection after the response, so that the client's next request uses a new connection. */
   readonly close?: boolean;
 }
 
-/** A result with siblings of `data` in the envelope (`total`, `changes`), or with headers. */
+/**
+ * A result with response headers or with extra envelope fields next to `data`, such as `total` or `changes`.
+ */
 export class Reply {
   readonly data: unknown;
   readonly extra: Readonly<Record<string, unknown>>;
@@ -66,8 +78,8 @@ export class Reply {
 }
 
 /**
- * A whole answer that stands ready: the JSON text of the envelope, `{"data":…}`. With `name` the very same buffer is
- * going to be sent again until something changes; host/ipc/response-cache.ts says what that is for.
+ * A pre-serialized response containing the whole JSON envelope, `{"data":…}`. If `name` is set, the same
+ * buffer is reused until the data changes. See the response cache in host/ipc/response-cache.ts.
  */
 export class ReadyReply {
   readonly body: Buffer;
@@ -78,7 +90,9 @@ export class ReadyReply {
   }
 }
 
-/** A picture that stands in a file of the node; asked for as `png` it is the whole answer. */
+/**
+ * An image stored in a file on the node. If the `png` format is requested, the image is the response body.
+ */
 export class PictureReply {
   readonly png: Buffer;
   readonly filename: string;
@@ -99,25 +113,26 @@ export type CallHandler<M extends Method> = (
 export type TaskPreparation = readonly UndoRecord[] | void;
 
 /**
- * For dry runs: writes to the store what the handler would, and tells by `rehearsed` (config-store/dry-run.ts) what it
- * would do besides. What it throws blocks the call. Of a task it runs after `check`.
+ * Describes a call for a dry run. Makes the same store writes as the handler, and reports other side effects
+ * through the dry-run module (config-store/dry-run.ts). An error that it throws is reported as blocking the
+ * call. For a task, it runs after `check`.
  */
 export type Plan<M extends Method> = (params: ParamsOf<M>, call: Call) => void | Promise<void>;
 
 export interface TaskHandler<M extends Method> {
   /**
-   * Runs in the daemon before the task is made: what it throws is the answer. What it has changed by then it returns
-   * as undo records, so that the change goes when the task fails.
+   * Runs in the daemon before the task is created. An error that it throws becomes the response. Returns undo
+   * records for any changes it made, so that they are rolled back if the task fails.
    */
   readonly check?: (params: ParamsOf<M>, call: Call) => TaskPreparation | Promise<TaskPreparation>;
   readonly plan?: Plan<M>;
-  /** Runs in a worker process; what it throws is the task's exit status. */
+  /** Runs in a worker process. An error that it throws becomes the task's exit status. */
   readonly run: (params: ParamsOf<M>, task: TaskContext) => Promise<void>;
-  /** What to answer once the task is visible; its UPID without this. */
+  /** Builds the response once the task is visible. By default the response is the UPID. */
   readonly answer?: (upid: string, params: ParamsOf<M>, call: Call) => Promise<ResultOf<M>>;
 }
 
-/** A method that a node answers for itself is not called on another one. */
+/** Throws 'not-found' if a node-specific method is addressed to a node other than this one. */
 export function demandThisNode(
   method: Method,
   params: Readonly<Record<string, unknown>>,

@@ -27,7 +27,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** A new daemon on the same database. */
+/** Simulates a daemon restart with the same database. */
 function restart(): void {
   calls = new IdempotentCalls(db.answers, () => time);
 }
@@ -53,7 +53,7 @@ const data = async (reply: Promise<HttpReply>) => JSON.parse((await reply).body.
 test('a repetition gets the first answer, at once and later, after a restart too', async () => {
   const both = await Promise.all([data(calls.run(call(), act)), data(calls.run(call(), act))]);
   expect(both).toEqual([upid, upid]);
-  // Parameters in another order are the same parameters.
+  // The order of the parameters does not matter.
   expect(await data(calls.run(call({ raw: { vmid: '100', node: 'n' } }), act))).toBe(upid);
   restart();
   expect(await data(calls.run(call(), act))).toBe(upid);

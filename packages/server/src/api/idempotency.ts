@@ -1,7 +1,7 @@
 /**
- * The header `Idempotency-Key`: a POST that is repeated with the same key acts once, and every repetition gets the answer
- * of the first. Keys belong to the caller and hold for a day. A call that failed has done nothing worth keeping: its key
- * is free again. After the IETF draft "The Idempotency-Key HTTP Header Field".
+ * Implements the `Idempotency-Key` header, following the IETF draft "The Idempotency-Key HTTP Header Field".
+ * A POST that is repeated with the same key runs only once, and each retry receives the first response. Keys
+ * are scoped to the caller and expire after a day. A failed call releases its key, so that it can be retried.
  */
 import { createHash } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
@@ -11,9 +11,12 @@ import type { KeptAnswers } from '../tasks/idempotency-store.ts';
 import { type HttpReply, jsonType } from './reply.ts';
 
 const lifetime = 24 * 3600;
-/** Answers kept in memory, all users together; what falls out is still known to be done. */
+/**
+ * Maximum number of responses cached in memory, across all users. An evicted call is still recorded as
+ * completed in the database.
+ */
 const rememberedAnswers = 2000;
-/** Longer answers (bytes) are not remembered: no POST of the API has one. */
+/** Larger responses are not cached. No POST method of the API returns this much. */
 const longestAnswer = 64 * 1024;
 
 interface Remembered {
@@ -22,7 +25,10 @@ interface Remembered {
   readonly reply: Promise<HttpReply>;
 }
 
-/** A UPID or nothing, with the VMID that was chosen: no secret, so it may be written down. */
+/**
+ * Matches a response that contains only null or a UPID, and optionally the assigned VMID. Such a response has
+ * no secrets and is safe to persist.
+ */
 const harmlessAnswer = /^\{"data":(null|"UPID:[^"]{1,200}")(,"assigned":\{"\w{1,20}":\d{1,10}\})?\}$/;
 
 export interface KeyedCall {
@@ -30,7 +36,7 @@ export interface KeyedCall {
   readonly user: string;
   readonly method: Method;
   readonly raw: Readonly<Record<string, unknown>>;
-  /** Of the answer: another format is another call. */
+  /** Response format. The same request in another format counts as a different call. */
   readonly format: string;
 }
 
@@ -42,7 +48,9 @@ export class IdempotentCalls {
     private readonly now: () => number = () => Math.floor(Date.now() / 1000),
   ) {}
 
-  /** Runs `act`, or answers with what it answered before. Rejects with what `act` throws. */
+  /**
+   * Runs `act`, or replays its earlier response for the same key. Rejects with any error that `act` throws.
+   */
   async run(call: KeyedCall, act: () => Promise<HttpReply>): Promise<HttpReply> {
     const key = hashOf(validKey(call.key));
     const id = `${call.user}\n${key}`;

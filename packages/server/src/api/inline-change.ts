@@ -1,4 +1,7 @@
-/** Short changes inside the daemon: the same undo rules as a task, and what the running guest did not take. */
+/**
+ * Helpers for short changes that run in the daemon instead of a task. They provide the same undo handling as
+ * a task and report hotplug failures.
+ */
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
@@ -19,7 +22,7 @@ export async function withUndo(
 ): Promise<void> {
   const undos: { name: string; args: Readonly<Record<string, string | number>> }[] = [];
   const log = (line: AnyText) => services.log.info({ user: call.user }, String(line));
-  // A change that has begun is finished, also when the client has gone meanwhile.
+  // The signal is never aborted, so that a change runs to completion even if the client disconnects.
   const context: ChangeContext = {
     log,
     warn: log,
@@ -35,7 +38,10 @@ export async function withUndo(
   }
 }
 
-/** The change is stored, but the caller must learn that it could not be applied to the running guest. */
+/**
+ * Throws if any change could not be hotplugged. The config is already saved, but the caller must be told that
+ * the running guest was not updated.
+ */
 export function demandHotplugged(problems: Problems): void {
   const errors = Object.entries(problems).map(([key, problem]) => [key, hotplugProblem(problem)] as const);
   if (errors.length > 0) throw new ParameterError(Object.fromEntries(errors));

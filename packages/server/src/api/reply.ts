@@ -1,32 +1,37 @@
-/** Answers in the shape that clients of the public API expect: envelope, status, reason phrase. */
+/**
+ * Builds HTTP responses with the envelope, status and reason phrase that clients of the public API expect.
+ */
 import { errorBody } from '@ryokan/api/error-body.ts';
 import { httpStatus, RyokanError } from '@ryokan/api/errors.ts';
 import { viewerFile } from '@ryokan/api/schema/viewer-file.ts';
 import type { Destination } from '../host/net/peer-https-agent.ts';
 import { PictureReply, ReadyReply, Reply, type ReplyHeaders } from './handler-table.ts';
 
-/** Writes a body in pieces until the caller goes away or the source ends. */
+/** Streams a response body in chunks until the client disconnects or the source ends. */
 export type StreamSource = (send: (chunk: string) => void, signal: AbortSignal) => Promise<void>;
 
 export interface HttpReply extends ReplyHeaders {
   readonly status: number;
-  /** One line of printable ASCII: what older clients show as the error. */
+  /** HTTP reason phrase, a single line of printable ASCII. Older clients show it as the error message. */
   readonly reason: string;
   readonly body: Buffer;
   readonly contentType?: string;
-  /** Answer only after a pause, so that guessing is slow. */
+  /** Delays the response to slow down brute-force attempts. */
   readonly delayed?: boolean;
   readonly stream?: StreamSource;
-  /** Seconds after which the caller may try again. */
+  /** Seconds after which the caller may retry. */
   readonly retryAfter?: number;
   /** Token for a console connection on the relay socket. */
   readonly relay?: string;
-  /** Another node answers: the gateway asks it. */
+  /** Tells the gateway to forward the request to another node. */
   readonly forward?: Destination;
   readonly fileName?: string;
-  /** Instead of the body: the name of a file in the spool, which is removed when it has been sent. */
+  /** Name of a spool file to send instead of the body. The file is deleted after it is sent. */
   readonly file?: string;
-  /** The body is going to be sent again: the gateway may keep it by this name, see host/ipc/response-cache.ts. */
+  /**
+   * Key under which the gateway may cache the body, because it will be sent again. See
+   * host/ipc/response-cache.ts.
+   */
   readonly keepAs?: string | undefined;
 }
 
@@ -34,7 +39,7 @@ const viewerFileType = 'application/x-virt-viewer;charset=UTF-8';
 
 export const jsonType = 'application/json;charset=UTF-8';
 
-/** A successful answer. */
+/** Builds a success response. */
 export function success(result: unknown, format: string): HttpReply {
   if (format === 'spiceconfig')
     return { ...ok(Buffer.from(viewerFile(result))), contentType: viewerFileType };
@@ -59,7 +64,10 @@ function envelope(result: unknown, format: string): object {
   return { ...(format === 'extjs' ? { success: 1 } : {}), data: data ?? null, ...extra };
 }
 
-/** A failed answer. 401 without a login has an empty body; a failed login carries the JSON that clients read. */
+/**
+ * Builds an error response. A 401 for an unauthenticated request has an empty body, while a failed login
+ * returns the JSON that clients parse.
+ */
 export function failure(error: unknown, format: string, options: { emptyBody?: boolean } = {}): HttpReply {
   const status = httpStatus(error);
   const { message, ...more } = errorBody(error);
@@ -79,7 +87,7 @@ const retryAfter = (error: unknown): Pick<HttpReply, 'retryAfter'> =>
     ? { retryAfter: Number(error.context.seconds) }
     : {};
 
-/** The first line of a message, as far as a status line can carry it. */
+/** Returns the first non-empty line of a message, sanitized and truncated for the HTTP status line. */
 export function reasonPhrase(message: string): string {
   const line = message.split('\n').find((one) => one.trim() !== '') ?? 'Error';
   return line.replace(/[^\x20-\x7e]/g, '?').slice(0, 512);

@@ -1,37 +1,41 @@
 /**
- * Turns what came over HTTP into path fragments and parameters, by the rules that clients of the public API rely on
- * (percent-decoding before splitting, form or JSON bodies, query over body).
+ * Parses an HTTP request into path segments and parameters. Follows the rules that clients of the public API
+ * rely on: the path is percent-decoded before it is split, bodies are forms or JSON, and query parameters
+ * override the body.
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Credentials } from '../access/access-control.ts';
 
-/** What the gateway passes on of a request. */
+/** The request metadata that the gateway passes to the daemon. */
 export interface RequestHead {
   readonly method: string;
-  /** As on the wire: path and query. */
+  /** Raw path and query string. */
   readonly url: string;
   readonly cookie?: string | undefined;
   readonly authorization?: string | undefined;
   readonly csrf?: string | undefined;
   readonly contentType?: string | undefined;
-  /** Header `Idempotency-Key`. */
+  /** The `Idempotency-Key` header. */
   readonly idempotencyKey?: string | undefined;
-  /** Header `Ryokan-Session`: where the client wants its ticket, see session-cookie.ts. */
+  /** The `Ryokan-Session` header, which selects how the client receives its ticket. See session-cookie.ts. */
   readonly sessionIn?: string | undefined;
-  /** Header `Ryokan-Confirms`: see network/firewall/trial.ts. */
+  /** The `Ryokan-Confirms` header. See network/firewall/trial.ts. */
   readonly confirms?: boolean | undefined;
   readonly remote: string;
-  /** Seconds between the boot of the node and the beginning of the client's connection. */
+  /** Time at which the client connected, in seconds since the node booted. */
   readonly connectedAt?: number | undefined;
-  /** The headers Host and User-Agent. */
+  /** The Host and User-Agent headers. */
   readonly host?: string | undefined;
   readonly agent?: string | undefined;
-  /** Another node of the cluster calls on behalf of a user: see cluster/rpc/forwarding-token.ts. */
+  /**
+   * Forwarding token, set if another cluster node is calling on behalf of a user. See
+   * cluster/rpc/forwarding-token.ts.
+   */
   readonly pass?: string | undefined;
-  /** SHA-256 of the certificate that the client has shown: only nodes are asked for one. */
+  /** SHA-256 fingerprint of the client certificate. Only other nodes are asked for a certificate. */
   readonly certificate?: string | undefined;
-  /** Set by the gateway for the two phases of an upload, see gateway/upload.ts. */
+  /** Set by the gateway for both phases of an upload. See gateway/upload.ts. */
   readonly upload?: UploadHead | undefined;
 }
 
@@ -42,14 +46,16 @@ export interface UploadHead {
 }
 
 export interface ParsedUrl {
-  /** `json`, `extjs`, … */
+  /** Response format, such as `json` or `extjs`. */
   readonly format: string;
-  /** Decoded fragments below the format. */
+  /** Decoded path segments that follow the format. */
   readonly fragments: readonly string[];
   readonly query: Record<string, unknown>;
 }
 
-/** Percent-decodes without touching `+`; undefined when the escapes are not valid UTF-8. */
+/**
+ * Percent-decodes a string and leaves `+` unchanged. Returns undefined if the escapes are not valid UTF-8.
+ */
 export function decodePercent(text: string): string | undefined {
   if (!text.includes('%')) return text;
   try {
@@ -59,7 +65,7 @@ export function decodePercent(text: string): string | undefined {
   }
 }
 
-/** Undefined when the URL is not below /api2/. */
+/** Parses an API URL. Returns undefined if the URL is not under /api2/. */
 export function parseUrl(url: string): ParsedUrl | undefined {
   const mark = url.indexOf('?');
   const path = decodePercent(mark < 0 ? url : url.slice(0, mark));
@@ -73,7 +79,7 @@ export function parseUrl(url: string): ParsedUrl | undefined {
   };
 }
 
-/** application/x-www-form-urlencoded with `&` or `;`; a repeated key becomes an array. */
+/** Parses application/x-www-form-urlencoded data separated by `&` or `;`. A repeated key becomes an array. */
 export function parseForm(text: string): Record<string, unknown> {
   const values: Record<string, unknown> = Object.create(null);
   for (const pair of text.split(/[&;]/)) {
@@ -96,7 +102,10 @@ function decodeFormPart(text: string): string {
   return decoded;
 }
 
-/** The body as parameters. Throws for types other than form and JSON, and for JSON that is not an object. */
+/**
+ * Parses the body into parameters. Throws for content types other than form and JSON, and for JSON that is
+ * not an object.
+ */
 export function parseBody(contentType: string | undefined, body: Buffer): Record<string, unknown> {
   if (body.length === 0) return {};
   const type = contentType?.split(';')[0]?.trim().toLowerCase();
@@ -105,12 +114,12 @@ export function parseBody(contentType: string | undefined, body: Buffer): Record
   throw new RyokanError('protocol', msg('api.contentType')`unsupported content type '${type ?? ''}'`);
 }
 
-/** Parameters are values and lists of values; nothing in the API nests deeper than this. */
+/** Maximum JSON nesting depth. API parameters are scalars and lists, so no valid request comes close. */
 const maxNesting = 16;
 
 /**
- * Whether arrays and objects in a JSON text nest deeper than `limit`. Asked before the text is parsed: everything that later
- * walks through a value by recursion would run out of stack.
+ * Returns whether arrays and objects in the JSON nest deeper than `limit`. Call this before parsing, because
+ * code that later walks the value recursively could overflow the stack.
  */
 export function nestsDeeperThan(json: Buffer, limit: number): boolean {
   let depth = 0;
@@ -119,7 +128,7 @@ export function nestsDeeperThan(json: Buffer, limit: number): boolean {
     const byte = json[i];
     if (byte === 0x22) inText = !inText;
     else if (inText) {
-      // The byte after a backslash ends no text.
+      // Skip the byte after a backslash, so that an escaped quote does not end the string.
       if (byte === 0x5c) i++;
     } else if (byte === 0x5b || byte === 0x7b) {
       if (++depth > limit) return true;
@@ -147,7 +156,10 @@ function parseJson(body: Buffer): Record<string, unknown> {
   return value as Record<string, unknown>;
 }
 
-/** Body, query over it, path over both. A value that differs from the path's is refused. */
+/**
+ * Merges body, query and path parameters, in increasing order of precedence. Throws if a value conflicts with
+ * a path parameter.
+ */
 export function mergeParams(
   body: Record<string, unknown>,
   query: Record<string, unknown>,
@@ -162,15 +174,18 @@ export function mergeParams(
     merged[key] = value;
   }
   if (Object.keys(errors).length > 0) throw new ParameterError(errors);
-  // Ext JS adds a cache breaker to every GET.
+  // Ext JS adds a cache-busting parameter to every GET.
   delete merged._dc;
   return merged;
 }
 
-/** Name of the cookie with the ticket; also of the form of the Authorization header that stands for it. */
+/** Name of the ticket cookie, and of the equivalent scheme in the Authorization header. */
 export const ticketCookie = 'PVEAuthCookie';
 
-/** The value of one cookie, percent-decoded; clients also send it raw, with `:`, `+`, `/` and `=` in it. */
+/**
+ * Returns the percent-decoded value of a cookie. Some clients send it unencoded, including `:`, `+`, `/` and
+ * `=`.
+ */
 export function cookieValue(header: string | undefined, name: string): string | undefined {
   if (!header) return undefined;
   for (const part of header.split(/;\s*/)) {
@@ -179,14 +194,17 @@ export function cookieValue(header: string | undefined, name: string): string | 
   return undefined;
 }
 
-/** What a request brings to say who calls. A cookie wins over both forms of the Authorization header. */
+/**
+ * Extracts the credentials from a request. A cookie takes precedence over both forms of the Authorization
+ * header.
+ */
 export const credentialsOf = ({ cookie, authorization, csrf }: RequestHead): Credentials => ({
   ticket: cookieValue(cookie, ticketCookie) ?? headerValue(authorization, ticketCookie),
   apiToken: headerValue(authorization, 'PVEAPIToken'),
   csrfToken: csrf,
 });
 
-/** `Name=value` or `Name value` in an Authorization header. */
+/** Returns the value from an Authorization header of the form `Name=value` or `Name value`. */
 function headerValue(header: string | undefined, name: string): string | undefined {
   if (!header?.startsWith(name)) return undefined;
   const separator = header[name.length];

@@ -1,11 +1,13 @@
-/** Finds the method record for a verb and path fragments. */
+/** Maps an HTTP verb and path segments to a method definition. */
 import type { Method, Verb } from '@ryokan/api/method.ts';
 
 interface RouteNode {
   readonly fixed: Map<string, RouteNode>;
   param?: { readonly name: string; readonly node: RouteNode };
   readonly methods: Map<Verb, Method>;
-  /** Path parameter that takes all remaining fragments joined with `/` (volume names, CIDRs). */
+  /**
+   * Path parameter that captures all remaining segments, joined with `/`. Used for volume names and CIDRs.
+   */
   rest?: { readonly name: string; readonly methods: Map<Verb, Method> };
 }
 
@@ -16,7 +18,7 @@ export interface Route {
 
 const newNode = (): RouteNode => ({ fixed: new Map(), methods: new Map() });
 
-/** The last parameter of these paths holds the rest of the URI. */
+/** Paths whose last parameter captures the rest of the URI. */
 const restPaths = [/\/content\/\{volume\}$/, /\/ipset\/\{name\}\/\{cidr\}$/];
 
 export class Router {

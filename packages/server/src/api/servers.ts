@@ -1,4 +1,4 @@
-/** The daemon's two doors: frames from the gateway, and HTTP for root's CLI. */
+/** The daemon's two listeners: a frame protocol for the gateway, and HTTP for root's CLI. */
 import { chmodSync, chownSync, rmSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer, type Socket } from 'node:net';
@@ -12,14 +12,17 @@ import type { Dispatcher } from './dispatcher.ts';
 import { failure, type HttpReply } from './reply.ts';
 import { parseForm, type RequestHead, type UploadHead } from './request.ts';
 
-/** A listener that lags behind by this much (bytes) is cut off; it connects again and asks for everything. */
+/**
+ * A stream client that falls this many bytes behind is disconnected. It then reconnects and reloads the full
+ * state.
+ */
 const maxBehind = 1024 * 1024;
 
 export interface CallServer {
   close(): void;
 }
 
-/** Frames from the gateway; its user may open the socket, nobody else. */
+/** Serves frames from the gateway. Only the gateway user may open the socket. */
 export async function serveGateway(path: string, dispatcher: Dispatcher): Promise<CallServer> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -46,14 +49,14 @@ export async function serveGateway(path: string, dispatcher: Dispatcher): Promis
   };
 }
 
-/** The gateway's user, and root, may connect. */
+/** Restricts a socket to the gateway user and root. */
 export function openToGateway(path: string): void {
   const user = findUser(gatewayUser);
   if (user) chownSync(path, user.uid, user.gid);
   chmodSync(path, 0o600);
 }
 
-/** Ends a call early. The signal is made when somebody looks at it: most calls are over before anybody would. */
+/** Cancels a call. The AbortSignal is created lazily, because most calls finish without ever reading it. */
 class Cancellation {
   private aborted = false;
   private controller: AbortController | undefined;
@@ -70,17 +73,20 @@ class Cancellation {
   }
 }
 
-/** One connection of the gateway. */
+/** State of one gateway connection. */
 interface GatewayLink {
   readonly frames: FrameConnection;
   readonly calls: Map<number, Cancellation>;
   readonly bodies: SentBodies;
 }
 
-/** An answer without its bytes, as the gateway gets it. */
+/** The response metadata that is sent to the gateway, without the body. */
 type ReplyHead = Omit<HttpReply, 'body' | 'stream' | 'keepAs'> & { readonly kept?: KeptMark };
 
-/** Answers one call of the link that all users share. Never rejects: what goes wrong is this call's alone. */
+/**
+ * Handles one call on the gateway connection. Never rejects, because all users share the connection and a
+ * failure must affect only this call.
+ */
 async function answer(link: GatewayLink, request: Frame, dispatcher: Dispatcher): Promise<void> {
   const cancellation = new Cancellation();
   const { channel } = request;
@@ -90,7 +96,7 @@ async function answer(link: GatewayLink, request: Frame, dispatcher: Dispatcher)
   } catch (error) {
     recordUnexpected(error, 'a call');
     const { body, ...head } = failure(error, 'json');
-    // For a stream that has begun it is the end; the gateway cuts its connection off.
+    // If a stream has already started, this frame ends it and the gateway closes the client's connection.
     link.frames.send(channel, FrameType.response, head, body);
   } finally {
     link.calls.delete(channel);
@@ -117,7 +123,7 @@ async function sendAnswer(
   }
 }
 
-/** Plain HTTP on a socket that only root can open: who comes here is root@pam. */
+/** Serves plain HTTP on a socket that only root can open. Every caller is treated as root@pam. */
 export async function serveLocal(path: string, dispatcher: Dispatcher, spool: string): Promise<CallServer> {
   const server = createHttpServer((request, response) => {
     const chunks: Buffer[] = [];
@@ -142,8 +148,8 @@ export async function serveLocal(path: string, dispatcher: Dispatcher, spool: st
 }
 
 /**
- * Root's client puts the file into the spool itself and asks in the gateway's two phases: the header
- * `X-Ryokan-Upload: begin <bytes>`, later `commit <bytes>`.
+ * Parses an upload from the local CLI, which writes the file to the spool itself. The CLI uses the same two
+ * phases as the gateway, with the header `X-Ryokan-Upload: begin <bytes>` and later `commit <bytes>`.
  */
 function localUpload(request: IncomingMessage, body: Buffer): UploadHead | undefined {
   const match = /^(begin|commit) (\d{1,15})$/.exec(String(request.headers['x-ryokan-upload'] ?? ''));
@@ -153,7 +159,9 @@ function localUpload(request: IncomingMessage, body: Buffer): UploadHead | undef
   return { phase: match[1] as UploadHead['phase'], size: Number(match[2]), fields };
 }
 
-/** When the login began that the command line is used in; undefined for one at the node itself. */
+/**
+ * Returns the start time of the remote login session in which the CLI runs, or undefined for a local console.
+ */
 function loginOf({ headers }: IncomingMessage): number | undefined {
   const login = headers[loginHeader.toLowerCase()];
   return login === undefined ? undefined : Number(login) || 0;

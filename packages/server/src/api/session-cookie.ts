@@ -1,7 +1,8 @@
 /**
- * Logins of browsers. A page that sends the header `Ryokan-Session: cookie` gets its ticket in a cookie that no script can
- * read, and not in the body; clients of the public API send no such header and get what they know. Another site's page
- * cannot send it: a header of its own makes a browser ask first, and the node never agrees to that (OPTIONS is refused).
+ * Cookie-based logins for browsers. A page that sends the header `Ryokan-Session: cookie` receives its ticket
+ * in an HttpOnly cookie instead of the response body. Clients of the public API do not send the header and
+ * get the usual response. A cross-site page cannot send it, because a custom header triggers a CORS preflight
+ * and the node refuses OPTIONS requests.
  */
 import type { LoginResult } from '../access/access-control.ts';
 import { type Call, Reply } from './handler-table.ts';
@@ -10,27 +11,31 @@ import { type RequestHead, ticketCookie } from './request.ts';
 export const wantsCookie = (head: RequestHead): boolean => head.sessionIn === 'cookie';
 
 /**
- * No Max-Age: the browser forgets it at its end, as people expect of a shared computer; the ticket in it runs out by
- * itself. The path is that of all the node, where cookies of other clients in the same browser would be too.
+ * There is no Max-Age, so the browser drops the cookie when it closes, as users of a shared computer expect.
+ * The ticket inside expires on its own. The path is `/` to match the cookies that other clients in the same
+ * browser would set.
  */
 const attributes = 'Path=/; Secure; HttpOnly; SameSite=Strict';
 
-/** Takes the cookie away. */
+/** Set-Cookie value that deletes the cookie. */
 export const clearedCookie = `${ticketCookie}=; ${attributes}; Max-Age=0`;
 
-/** What a login answers. A first step (`NeedTFA`) is none yet: its ticket goes into the body, for the second one. */
+/**
+ * Builds the response to a login. If a second factor is still needed (`NeedTFA`), the partial ticket goes in
+ * the body for use in the second step.
+ */
 export function loginReply(result: LoginResult, { wantsCookie = false }: Pick<Call, 'wantsCookie'>): Reply {
   return wantsCookie && !result.NeedTFA ? cookieReply(result) : new Reply(result);
 }
 
 /**
- * A login in the cookie, whatever the caller wants. So it is with renewals: they need what a script in a page has, and by
- * leaving out the header it would get hold of the ticket.
+ * Returns the ticket only in the cookie, regardless of the request headers. Renewals always use this.
+ * Otherwise a script in the page could obtain the ticket by renewing the session without the header.
  */
 export function cookieReply({ ticket, ...rest }: LoginResult): Reply {
   return new Reply(rest, {}, { setCookie: `${ticketCookie}=${encodeURIComponent(ticket)}; ${attributes}` });
 }
 
-/** What a logout answers. */
+/** Builds the response to a logout. */
 export const logoutReply = ({ wantsCookie = false }: Pick<Call, 'wantsCookie'>): Reply =>
   new Reply(null, {}, wantsCookie ? { setCookie: clearedCookie } : undefined);

@@ -1,4 +1,4 @@
-/** Operations of the public API that are not there on purpose, and what does the same here. */
+/** Operations of the public API that are intentionally unsupported, each with a suggested alternative. */
 
 const alternatives: ReadonlyArray<readonly [RegExp, string]> = [
   [
@@ -7,7 +7,10 @@ const alternatives: ReadonlyArray<readonly [RegExp, string]> = [
   ],
 ];
 
-/** What to use instead of the operation at `path` (without `/api2/json`); undefined where nothing is to be said. */
+/**
+ * Returns the suggested alternative to the operation at `path` (without `/api2/json`), or undefined if there
+ * is none.
+ */
 export function instead(path: string): string | undefined {
   return alternatives.find(([pattern]) => pattern.test(path))?.[1];
 }

@@ -1,4 +1,7 @@
-/** The backup of one guest: held, archived, given its name, notes and protection; then older ones go. */
+/**
+ * Backs up one guest. Locks the guest, writes the backup, sets its notes and protection, and then prunes
+ * older backups.
+ */
 import { hostname } from 'node:os';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
@@ -73,10 +76,10 @@ export async function backupGuest(
   return { name, volid, size: (await services.storage.info(volid)).size };
 }
 
-/** Changes of a guest are waited for in any case (ms). */
+/** Minimum time in ms to wait for the guest lock, so that a short config change can always finish first. */
 const shortTask = 10_000;
 
-/** Makes the backup, and gives its volume id. */
+/** Creates the backup and returns its volume ID. */
 async function makeBackup(
   services: Services,
   guest: BackupGuest,
@@ -113,7 +116,10 @@ async function makeBackup(
   }
 }
 
-/** A VM runs by now, unless its backup has failed before that; a container waits for its end. */
+/**
+ * Restarts a guest after a stop-mode backup. A VM is already running again unless the backup failed early. A
+ * container stays stopped until the backup ends.
+ */
 async function restart(
   services: GuestServices,
   { type, vmid }: BackupGuest,
@@ -128,7 +134,10 @@ async function restart(
   await hook('post-restart', facts).catch((error) => task.warn(textOf(error)));
 }
 
-/** With remove=0 nothing makes room for a new backup: more than retention keeps are refused before any work. */
+/**
+ * Throws before any work is done if a new backup would exceed the retention limit while `remove=0` prevents
+ * pruning.
+ */
 async function demandRoomForOneMore(
   { storage }: GuestServices,
   { type, vmid }: BackupGuest,

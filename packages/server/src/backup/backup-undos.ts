@@ -1,4 +1,4 @@
-/** How what a backup changes at a guest is taken back when its task fails or dies; see tasks/undo.ts. */
+/** Undo steps that revert a backup's changes to a guest if its task fails or dies. See tasks/undo.ts. */
 import type { AnyText } from '@ryokan/api/text.ts';
 import { whileUndisturbed } from '../guests/core/copy/copy-undos.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
@@ -29,7 +29,7 @@ export function backupUndos(undos: UndoTable, services: Services): void {
     dropGuest(services, Number(args.vmid), toLog(Number(args.vmid)), context),
   );
   undos.onLocal(snapshotUndo, async ({ storage, root, name }) => {
-    // An earlier version noted the folder.
+    // Undo records written by earlier versions contain the directory instead of the storage ID.
     if (root !== undefined) return dropUnfinished(String(root), String(name));
     const { datastore } = await services.storage.driver(String(storage));
     await datastore?.dropUnfinished(String(name));

@@ -1,4 +1,4 @@
-/** The file that a backup is written to, through the program that packs it. */
+/** Writes a backup file through an external compressor. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { politely } from '../host/process/ionice.ts';
 
 export type Compression = 'zstd' | 'gzip' | 'lzo' | 'none';
 
-/** What stands behind `.vma` or `.tar` in the name. */
+/** File name suffix that follows `.vma` or `.tar`. */
 export const endings: Readonly<Record<Compression, string>> = {
   zstd: '.zst',
   gzip: '.gz',
@@ -19,9 +19,9 @@ export const endings: Readonly<Record<Compression, string>> = {
 
 export interface PackOptions {
   readonly compression: Compression;
-  /** Threads of zstd; 0 for half of the processors. */
+  /** Number of zstd threads, or 0 for half of the CPUs. */
   readonly threads: number;
-  /** Priority of disk access, 0 (high) to 7; 8 when nobody else needs the disk. */
+  /** I/O priority from 0 (highest) to 7, or 8 for the idle class. */
   readonly ionice: number;
 }
 
@@ -32,7 +32,7 @@ function packer({ compression, threads }: PackOptions): string[] {
 }
 
 export class PackedFile {
-  /** Bytes that went in. */
+  /** Number of uncompressed bytes written so far. */
   taken = 0;
   private complaints = '';
   private readonly ended: Promise<unknown> | undefined;
@@ -56,7 +56,7 @@ export class PackedFile {
       );
   }
 
-  /** Begins a new file. */
+  /** Creates a new file. Rejects if it already exists. */
   static async create(path: string, options: PackOptions): Promise<PackedFile> {
     const file = await open(path, 'wx', 0o600);
     if (options.compression === 'none') return new PackedFile(file, undefined);
@@ -64,7 +64,10 @@ export class PackedFile {
     return new PackedFile(file, spawn(program, args, { stdio: ['pipe', file.fd, 'pipe'] }));
   }
 
-  /** The bytes may be overwritten when this has resolved. Rejects with 'no-space' when the storage is full. */
+  /**
+   * Writes data. The caller may reuse the buffer once the promise resolves. Rejects with 'no-space' if the
+   * storage is full.
+   */
   async write(bytes: Buffer): Promise<void> {
     this.taken += bytes.length;
     const { program } = this;
@@ -85,14 +88,14 @@ export class PackedFile {
     });
   }
 
-  /** Resolves with the size of the file when all of it is there. */
+  /** Waits until all data is written and returns the file size. */
   async finish(): Promise<number> {
     this.program?.stdin?.end();
     if ((await this.ended) !== undefined && (await this.ended) !== 0) throw this.failure(this.complaints);
     return (await this.file.stat()).size;
   }
 
-  /** Ends the program, if it still runs. */
+  /** Kills the compressor if it is still running, and closes the file. */
   async close(): Promise<void> {
     this.program?.kill('SIGKILL');
     await this.ended;

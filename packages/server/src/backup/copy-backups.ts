@@ -1,4 +1,4 @@
-/** Copies of deduplicated backups on a second storage: another disk, another building, a backup server. */
+/** Copies deduplicated backups to a second storage, such as another disk, another site or a backup server. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -19,17 +19,17 @@ import { snapshotUndo } from './write-backup.ts';
 export interface CopyWish {
   readonly from: string;
   readonly to: string;
-  /** All guests when absent. */
+  /** Guests whose backups are copied. Defaults to all guests. */
   readonly vmids?: ReadonlySet<number> | undefined;
 }
 
-/** Backups to be copied, wherever they are. */
+/** A local or remote source of backups to copy. */
 export interface CopySource {
   list(): Promise<readonly Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time' | 'notes'>[]>;
   open(name: string): Promise<StoredBackup>;
 }
 
-/** Throws when one of the storages has no deduplicated backups. */
+/** Throws unless source and target are different storages that both support deduplicated backups. */
 export async function demandCopyable(
   services: Pick<GuestServices, 'storage' | 'store' | 'settings'>,
   { from, to }: CopyWish,
@@ -37,7 +37,7 @@ export async function demandCopyable(
   const { storage } = services;
   const source = (await storage.driver(from)).datastore;
   if (from === to || !source) throw notCopyable(to);
-  // Another node has it, which looks for itself.
+  // The target is only available on another node, which validates it itself.
   if (otherNodeOf(services, to)) return;
   await targetOn(storage, to);
 }
@@ -56,7 +56,9 @@ const notCopyable = (to: string) =>
     )`backups are copied between two storages with deduplicated backups: set 'deduplicate' on '${to}', or choose a storage of type pbs`,
   );
 
-/** Copies what is newer than the last copy of each guest, also to a storage that only another node has. */
+/**
+ * Copies the backups that are newer than each guest's latest copy. The target storage may be on another node.
+ */
 export async function copyBackups(services: GuestServices, wish: CopyWish, task: TaskContext): Promise<void> {
   const { storage } = services;
   const node = otherNodeOf(services, wish.to);
@@ -74,7 +76,10 @@ export async function copyBackups(services: GuestServices, wish: CopyWish, task:
   );
 }
 
-/** The oldest come first. A backup that fails does not keep the others from being copied; rejects in the end then. */
+/**
+ * Copies the missing backups, oldest first. If a backup fails, the others are still copied and the function
+ * rejects at the end.
+ */
 export async function copyFrom(
   services: GuestServices,
   source: CopySource,
@@ -126,7 +131,7 @@ function factsOf({ volid, notes }: Volume) {
   return parts ? [{ ...parts, name: own, ...(notes === undefined ? {} : { notes }) }] : [];
 }
 
-/** Gives the bytes that are new there. */
+/** Copies a single backup and returns the number of bytes that were new to the target. */
 async function copyOne(
   source: CopySource,
   wish: Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>,

@@ -1,17 +1,17 @@
-/** Which disks of a guest its backups have, for people who ask what a job covers. */
+/** Reports which disks of a guest are included in its backups, to show what a job covers. */
 import type { ConfigStore } from '../config-store/store.ts';
 import { type GuestType, salvageGuest } from '../guests/core/guest-store.ts';
 import { disksInBackup } from '../guests/qemu/point-in-time/read-vm.ts';
 import { volumesInBackup } from './container/archive-container.ts';
 
 export interface CoveredDisk {
-  /** `scsi0`, `rootfs` */
+  /** Config key, such as `scsi0` or `rootfs`. */
   readonly key: string;
   readonly volume: string;
   readonly included: boolean;
 }
 
-/** Of a guest on any node. Empty for one whose configuration cannot be read. */
+/** Lists the disks of a guest on any node. Returns an empty list if its config cannot be read. */
 export function coveredDisks(store: ConfigStore, type: GuestType, node: string, vmid: number): CoveredDisk[] {
   try {
     const { properties } = salvageGuest(store, type, node, vmid).file;

@@ -1,4 +1,7 @@
-/** A guest that is being backed up: its configuration says so, and no other task changes it or its disks. */
+/**
+ * Locks a guest during a backup. The lock is recorded in the config and keeps other tasks from changing the
+ * guest or its disks.
+ */
 
 import { msg } from '@ryokan/api/text.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
@@ -7,10 +10,13 @@ import { changeFile, demandUnlocked, readGuest, unlocked } from '../guests/core/
 import type { TaskContext } from '../tasks/task.ts';
 import type { BackupGuest } from './run.ts';
 
-/** Takes the lock `backup` out of a guest's configuration: `{ vmid }`. */
+/** Undo step that removes the `backup` lock from a guest's config. Arguments: `{ vmid }`. */
 export const unlockUndo = 'backup.unlock';
 
-/** `patience`: how long another task that works on the guest, such as its replication, is waited for (ms). */
+/**
+ * Runs `work` with the guest locked for backup. `lockTimeoutMs` is how long to wait for another task on the
+ * guest, such as replication.
+ */
 export async function whileLocked<T>(
   services: GuestServices,
   { type, vmid }: BackupGuest,
@@ -37,7 +43,7 @@ export async function whileLocked<T>(
   });
 }
 
-/** No error when it is not locked, or by somebody else. */
+/** Removes the `backup` lock. Does nothing if the guest is unlocked or has a different lock. */
 export async function releaseGuest(services: GuestServices, vmid: number): Promise<void> {
   await changeFile(services, vmid, 'backup', (file) =>
     file.properties.lock === 'backup' ? unlocked(file) : file,

@@ -1,6 +1,6 @@
 /**
- * What a backup says about one guest: appended to `qemu-100.log` or `lxc-101.log` while it runs, where the next one replaces it. At
- * the end a copy goes beside the backup.
+ * The backup log of a single guest. Lines are appended to `qemu-100.log` or `lxc-101.log` during the backup,
+ * and the next backup replaces the file. At the end, a copy is stored next to the backup.
  */
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,10 @@ import type { TaskContext } from '../tasks/task.ts';
 
 const usualFolder = '/var/log/vzdump';
 
-/** A node that is not alone on its machine keeps them to itself. */
+/**
+ * Returns the directory for guest logs. A node that shares its machine with other nodes uses its own log
+ * directory.
+ */
 export const guestLogFolder = (paths: DataPaths): string =>
   ownsMachine(paths) ? usualFolder : join(paths.log, 'vzdump');
 
@@ -38,7 +41,7 @@ export class GuestLog {
     this.write(() => appendFileSync(this.path, line, { mode: 0o640 }));
   }
 
-  /** The task, with what it logs also in here. */
+  /** Wraps a task so that its messages are also written to this log. */
   taking(task: TaskContext): TaskContext {
     return {
       ...task,
@@ -53,7 +56,7 @@ export class GuestLog {
     };
   }
 
-  /** A full disk must not fail the backup: the task's log has the same. */
+  /** Ignores write errors. A full disk must not fail the backup, and the task log has the same messages. */
   private write(work: () => void): void {
     try {
       work();
@@ -61,6 +64,6 @@ export class GuestLog {
   }
 }
 
-/** `2026-01-31 23:59:59` in the node's time zone. */
+/** Formats a time as `2026-01-31 23:59:59` in the node's time zone. */
 const stamp = (time: Date): string =>
   new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace('T', ' ');

@@ -1,6 +1,6 @@
 /**
- * What is known of a guest's backups: the last one, and the last one that has been booted to prove that it restores.
- * `backup-state/<vmid>.json`, so that every node of a cluster can tell.
+ * Records the last backup of a guest and the last boot test, which verifies that a backup can be restored.
+ * The state is stored in `backup-state/<vmid>.json`, so that every node in the cluster can read it.
  */
 import type { TextsByProperty } from '@ryokan/api/text.ts';
 import { type ConfigStore, update } from '../config-store/store.ts';
@@ -9,25 +9,25 @@ import { backupStatePath } from '../guests/core/guest-store.ts';
 export interface BackupFact {
   /** Seconds since the epoch. */
   readonly time: number;
-  /** Volume id; absent when the backup has failed. */
+  /** Volume ID of the backup. Absent if the backup failed. */
   readonly volume?: string;
-  /** Why it has failed. */
+  /** Reason for the failure. */
   readonly problem?: string;
-  /** Of `problem`, for clients that translate. */
+  /** Translatable form of `problem`, for clients that localize messages. */
   readonly texts?: TextsByProperty;
 }
 
 export interface BootTestFact extends BackupFact {
-  /** From the start of the guest until it was up. */
+  /** Time the guest took to boot. */
   readonly seconds?: number;
 }
 
 export interface BackupState {
   readonly backup?: BackupFact;
   readonly test?: BootTestFact;
-  /** The backup lies on the same disk as the guest: both go together. */
+  /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */
   readonly sameDisk?: boolean;
-  /** Disks that a restore has replaced, and when they are removed (seconds since the epoch). */
+  /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
   readonly replaced?: readonly { readonly volume: string; readonly until: number }[];
 }
 

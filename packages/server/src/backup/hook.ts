@@ -1,4 +1,7 @@
-/** The hook script of a backup run: `<phase> [<mode> <vmid>]`, and what there is to know in its environment. */
+/**
+ * Runs the hook script of a backup job with the arguments `<phase> [<mode> <vmid>]`. Further details are
+ * passed in environment variables.
+ */
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { runApprovedScript } from '../guests/core/hookscript.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -16,7 +19,7 @@ export interface HookGuest {
   readonly type: 'qemu' | 'lxc';
   readonly vmid: number;
   readonly name: string;
-  /** Path of the archive, once it has one. */
+  /** Path of the archive, once it is known. */
   readonly target?: string | undefined;
   readonly log?: string | undefined;
 }
@@ -30,7 +33,7 @@ export function hookOf(services: GuestServices, settings: BackupSettings, task: 
   return async (phase, guest) => {
     const env = { STOREID: storage, ...(guest ? variablesOf(guest) : {}) };
     const args = guest ? [phase, mode, String(guest.vmid)] : [phase];
-    // An interrupted run has something to say to its script, too.
+    // Omit the abort signal, because the script must also run for an aborted job.
     const log = { log: task.log, warn: task.warn };
     await runApprovedScript(services, script, args, env, log);
   };

@@ -1,4 +1,4 @@
-/** Which guests a backup or a backup job of `jobs.cfg` includes. */
+/** Determines which guests are included in a backup request or in a backup job from `jobs.cfg`. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 
@@ -9,7 +9,7 @@ export interface Candidate {
   readonly tags?: string | undefined;
 }
 
-/** How a job or a call names guests; lists have commas, semicolons or blanks between the ids. */
+/** Guest selection of a job or an API call. List items are separated by commas, semicolons or spaces. */
 export interface Selection {
   readonly node?: string | undefined;
   readonly pool?: string | undefined;
@@ -19,7 +19,7 @@ export interface Selection {
   readonly exclude?: string | undefined;
 }
 
-/** The VMIDs that at least one enabled job backs up. */
+/** Returns the VMIDs that at least one enabled job backs up. */
 export function guestsInJobs(jobs: readonly Section[], guests: readonly Candidate[]): Set<number> {
   const enabled = jobs.filter(({ type, lines }) => {
     const values = new Map(lines);
@@ -29,7 +29,7 @@ export function guestsInJobs(jobs: readonly Section[], guests: readonly Candidat
   return new Set(guests.filter((guest) => selections.some((has) => has(guest))).map(({ vmid }) => vmid));
 }
 
-/** What a job of `jobs.cfg` selects. */
+/** Returns the guest selection of a job from `jobs.cfg`. */
 export function selectionIn({ lines }: Section): Selection {
   const job = new Map(lines);
   const [node, pool, vmid, tags, exclude] = ['node', 'pool', 'vmid', 'tags', 'exclude'].map((key) =>
@@ -39,8 +39,9 @@ export function selectionIn({ lines }: Section): Selection {
 }
 
 /**
- * Guests are named by `pool` (those of the pools inside it are not meant), by `vmid`, by one of their `tags`, or it is `all` of them but
- * those in `exclude`; `node` narrows each of them down to one node.
+ * Returns a predicate for the selection. Guests are selected by `pool` (not including nested pools), by
+ * `vmid`, by any of their `tags`, or by `all`. Guests listed in `exclude` are skipped, and `node` restricts
+ * the selection to one node.
  */
 export function selectionOf(selection: Selection): (guest: Candidate) => boolean {
   const { node, pool, vmid, tags, all, exclude } = selection;

@@ -1,4 +1,4 @@
-/** Notes of a backup, made from a template: `{{guestname}} on {{node}}`. */
+/** Generates the notes of a backup from a template such as `{{guestname}} on {{node}}`. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
@@ -13,7 +13,10 @@ export const noteVariables: readonly (keyof NotesValues)[] = ['cluster', 'guestn
 
 const variable = /\{\{([^}]*)\}\}/g;
 
-/** Throws for a variable that does not exist, and for an escape other than `\n` and `\\`. */
+/**
+ * Throws if the template contains an unknown variable, a literal line break, or an escape other than those
+ * for a newline and a backslash.
+ */
 export function demandNotesTemplate(template: string): void {
   const wrong = (problem: ReturnType<ReturnType<typeof msg>>) =>
     new ParameterError({ 'notes-template': problem });
@@ -29,7 +32,7 @@ export function demandNotesTemplate(template: string): void {
 }
 
 export function notesFrom(template: string, values: NotesValues): string {
-  // In one pass: what a guest is called is no template.
+  // Substitute in a single pass, so that a guest name is never interpreted as a template.
   return template.replace(/\\n|\\\\|\{\{([^}]*)\}\}/g, (whole, name?: string) => {
     if (whole === '\\n') return '\n';
     return whole === '\\\\' ? '\\' : (values[name as keyof NotesValues] ?? whole);

@@ -1,4 +1,7 @@
-/** The options of a backup with what holds when nothing is said: the storage's retention, then the defaults. */
+/**
+ * Resolves the options of a backup. Missing options fall back to the storage's retention settings and then to
+ * the defaults.
+ */
 import { statSync } from 'node:fs';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Retention } from '@ryokan/api/retention.ts';
@@ -16,14 +19,14 @@ export interface BackupSettings {
   readonly storage: string;
   readonly mode: BackupMode;
   readonly compression: Compression;
-  /** Threads of zstd; 0 for half of the processors. */
+  /** Number of zstd threads, or 0 for half of the CPUs. */
   readonly threads: number;
   readonly ionice: number;
-  /** Parts of a VM's disk that are read at the same time. */
+  /** Number of concurrent reads from a VM disk. */
   readonly workers: number;
-  /** Bytes a second; undefined for no limit. */
+  /** Rate limit in bytes per second, or undefined for no limit. */
   readonly rate: number | undefined;
-  /** Minutes. */
+  /** Timeout in minutes, like `stopWait`. */
   readonly lockWait: number;
   readonly stopWait: number;
   readonly notes: string | undefined;
@@ -31,18 +34,21 @@ export interface BackupSettings {
   readonly retention: Retention;
   readonly remove: boolean;
   readonly exclude: readonly string[];
-  /** Files of containers that have not changed are not read again. */
+  /** Whether to skip reading container files that have not changed. */
   readonly findsChanges: boolean;
   readonly script: string | undefined;
-  /** Folder for temporary copies of containers. */
+  /** Directory for temporary copies of containers. */
   readonly tmpdir: string | undefined;
-  /** Storage of the images that hold what a VM overwrites meanwhile; that of its disks when absent. */
+  /**
+   * Storage for the fleecing images, which hold the blocks that a VM overwrites during the backup. Defaults
+   * to the storage of the VM's disks.
+   */
   readonly scratch: string | undefined;
 }
 
-/** Enough to keep two processors busy. */
+/** Enough workers to keep two CPUs busy. */
 const usualWorkers = 6;
-/** Each takes some 10 MB of memory. */
+/** Each worker uses about 10 MB of memory. */
 const mostWorkers = 16;
 
 const compressionNames: Readonly<Record<string, Compression>> = {
@@ -53,7 +59,7 @@ const compressionNames: Readonly<Record<string, Compression>> = {
   zstd: 'zstd',
 };
 
-/** Throws for options that cannot be carried out. */
+/** Validates the options and applies the defaults. Throws if an option is invalid or unsupported. */
 export function backupSettings(options: BackupOptions, storages: StorageManager): BackupSettings {
   const { storage = 'local', 'notes-template': notes, bwlimit } = options;
   if (options.dumpdir !== undefined) {
@@ -93,7 +99,10 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
   };
 }
 
-/** What is asked for, else what the storage says. Without either all backups stay. */
+/**
+ * Returns the requested retention, falling back to the storage's setting. If neither is set, all backups are
+ * kept.
+ */
 export function retentionOf(storages: StorageManager, storage: string, asked: string | undefined): Retention {
   const text = asked ?? storages.config(storage).properties['prune-backups'];
   const retention = text === undefined ? {} : parsePropertyString(PruneBackups, text);

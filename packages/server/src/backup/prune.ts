@@ -1,4 +1,4 @@
-/** Backups of a storage with what retention makes of them, and their removal. */
+/** Applies retention rules to the backups on a storage and removes the expired ones. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type KeptBackup, type Mark, markBackups, type Retention } from '@ryokan/api/retention.ts';
 import { isDeduplicated, isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -16,7 +16,7 @@ export interface MarkedBackup extends KeptBackup {
   readonly mark: Mark;
 }
 
-/** Newest first. */
+/** Returns the backups with their retention marks, newest first. */
 export async function markedBackups(
   storages: StorageManager,
   storage: string,
@@ -32,7 +32,10 @@ export async function markedBackups(
   return wanted.map((backup, index) => ({ ...backup, mark: marks[index] ?? 'keep' }));
 }
 
-/** Removes what retention does not keep, the oldest first; what cannot be removed is told, and the others go all the same. */
+/**
+ * Removes the backups that retention does not keep, oldest first. If a removal fails, it logs a warning and
+ * continues.
+ */
 export async function pruneBackups(
   storages: StorageManager,
   storage: string,
@@ -52,7 +55,10 @@ export async function pruneBackups(
   }
 }
 
-/** The name says whose backup it is, and when it was made; one that somebody has renamed says neither. */
+/**
+ * Derives a backup's guest and creation time from its name. Neither is available if the backup has been
+ * renamed.
+ */
 export function backupOf({ volid, vmid, ctime = 0, immutableUntil = 0, ...volume }: Volume): KeptBackup {
   const isProtected = volume.protected || immutableUntil * 1000 > Date.now();
   const { name } = parseVolumeId(volid);

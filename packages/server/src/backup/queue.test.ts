@@ -1,4 +1,4 @@
-/** Backups and migrations of the same guest, with the locks that both really take. */
+/** Tests concurrent backups and migrations of the same guest, using the real locks. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

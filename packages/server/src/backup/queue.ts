@@ -1,4 +1,7 @@
-/** The order in which a run backs up its guests. Those that are being migrated are not missed: they come last, and are waited for. */
+/**
+ * Determines the order in which a run backs up its guests. Guests that are being migrated are not skipped.
+ * They go last, and the run waits for the migration.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -8,12 +11,12 @@ import type { BackupGuest } from './run.ts';
 
 type Cluster = Pick<GuestServices, 'store' | 'settings'>;
 
-/** Milliseconds between two looks at a migration. */
+/** Polling interval for a running migration. */
 const every = 500;
 
 /**
- * Takes the guests out of `waiting`, to which the caller may add some again. `patience`: how long the end of a migration is waited
- * for (ms).
+ * Yields and removes guests from `waiting`. The caller may push guests back onto it. `migrationTimeoutMs`
+ * limits how long to wait for a migration to finish.
  */
 export async function* inTurns(
   cluster: Cluster,
@@ -30,7 +33,7 @@ export async function* inTurns(
   }
 }
 
-/** Whether a guest has gone to another node, or is about to: this one cannot back it up. */
+/** Returns whether a guest is on another node or is being migrated, so that this node cannot back it up. */
 export function isGone(cluster: Cluster, vmid: number): boolean {
   const owner = guestOwner(cluster.store, vmid);
   return owner !== undefined && (owner.node !== cluster.settings.node || isLeaving(cluster, vmid));

@@ -1,4 +1,4 @@
-/** What people are told of backups: the messages that wait in the outbox. */
+/** Tests backup notifications by inspecting the messages in the outbox. */
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -19,7 +19,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(root, { recursive: true }));
 
-/** The messages, and removes them. */
+/** Returns the messages in the outbox and empties it. */
 async function sent(): Promise<{ readonly target: unknown; readonly event: NotificationEvent }[]> {
   const folder = join(root, 'outbox');
   const names = await readdir(folder).catch(() => []);

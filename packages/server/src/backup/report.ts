@@ -1,4 +1,4 @@
-/** What people are told of a run of backups, or of one that did not take place. */
+/** Sends notifications about completed and missed backup runs. */
 
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
@@ -10,20 +10,23 @@ import { readableSize } from '../storage/images/image-names.ts';
 export interface GuestResult {
   readonly vmid: number;
   readonly name?: string | undefined;
-  /** Absent when it has succeeded. */
+  /** Error message. Absent if the backup succeeded. */
   readonly problem?: string | undefined;
-  /** Seconds. */
+  /** Duration in seconds. */
   readonly duration: number;
-  /** Bytes. */
+  /** Backup size in bytes. */
   readonly size?: number | undefined;
   readonly volid?: string | undefined;
-  /** Result of its boot test: `ok`, or what went wrong. Absent without one. */
+  /** Result of the boot test: `ok` or an error message. Absent if no test was run. */
   readonly test?: string | undefined;
-  /** That the guest was migrated to before its turn, and that backs it up. */
+  /** Node that backs up the guest instead, because the guest was migrated there before its backup started. */
   readonly node?: string | undefined;
 }
 
-/** Tells who wants to know. A job with `mailto` has its own addresses, as in earlier releases of Proxmox VE. */
+/**
+ * Sends the notification for a run. A job with `mailto` emails those addresses directly, as in earlier
+ * releases of Proxmox VE.
+ */
 export async function reportRun(
   services: Services,
   options: BackupOptions & { readonly 'job-id'?: string | undefined },
@@ -46,7 +49,9 @@ export async function reportRun(
     await notifyAddresses(services, mailto.split(/[,;\s]+/).filter(Boolean), event);
 }
 
-/** A scheduled run that nobody makes up for. `due`: milliseconds since the epoch. */
+/**
+ * Reports a scheduled run that was missed and will not be repeated. `due` is in milliseconds since the epoch.
+ */
 export async function reportMissed(services: Services, job: Section, due: number): Promise<void> {
   const { node } = services.settings;
   const name = sectionValue(job, 'comment') ?? job.id;

@@ -1,4 +1,4 @@
-/** Guests that were shut down for their backup run again, whatever becomes of that. */
+/** Restarts guests that were shut down for a backup, regardless of the backup's outcome. */
 
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
@@ -6,10 +6,13 @@ import { guestOwner } from '../guests/core/guest-store.ts';
 import { guestsByType } from '../guests/guest.ts';
 import { releaseGuest } from './guest-lock.ts';
 
-/** Starts a guest whose backup has shut it down and then died: `{ vmid }`. */
+/** Undo step that starts a guest if the backup crashed after shutting it down. Arguments: `{ vmid }`. */
 export const startAgainUndo = 'backup.start-again';
 
-/** Also when the task has been stopped. No error when the guest runs or is gone. */
+/**
+ * Starts the guest, even if the task has been aborted. Does nothing if the guest is already running or no
+ * longer exists.
+ */
 export async function startAgain(
   services: GuestServices,
   vmid: number,
@@ -17,7 +20,7 @@ export async function startAgain(
 ): Promise<void> {
   const type = guestOwner(services.store, vmid)?.type;
   if (type === undefined) return;
-  // A failing start leaves what the next one takes away.
+  // No undo steps are needed, because the next start cleans up after a failed one.
   const context = { log: log.log, warn: log.warn, undo: () => {}, signal: new AbortController().signal };
   await guestLock(services, type, vmid, context, async () => {
     const { isRunning, start } = guestsByType[type];

@@ -1,4 +1,4 @@
-/** A run of backups: the guests of this node that it names, one after the other. */
+/** Runs a backup job, backing up the selected guests of this node one after another. */
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
@@ -28,7 +28,7 @@ export interface BackupGuest {
 
 type Wish = BackupOptions & { readonly 'job-id'?: string | undefined };
 
-/** The guests of this node that are meant; throws when none is named at all. */
+/** Returns the selected guests on this node. Throws if the request has no selection at all. */
 export function guestsToBackUp(services: Services, options: Wish): BackupGuest[] {
   const { store, settings } = services;
   const { vmid, pool, tags, all, exclude } = options;
@@ -51,7 +51,10 @@ export function guestsToBackUp(services: Services, options: Wish): BackupGuest[]
   return guests;
 }
 
-/** Those that are named and are nowhere: a run fails for them, so that somebody notices. */
+/**
+ * Returns the selected VMIDs that do not exist on any node. The run fails for them so that the administrator
+ * notices.
+ */
 function missingGuests({ store }: Services, { vmid, pool }: Wish): number[] {
   return pool === undefined ? [...vmidsIn(vmid)].filter((id) => !guestOwner(store, id)) : [];
 }
@@ -59,7 +62,7 @@ function missingGuests({ store }: Services, { vmid, pool }: Wish): number[] {
 export async function runBackup(services: Services, options: Wish, task: TaskContext): Promise<void> {
   const settings = backupSettings(options, services.storage);
   const guests = guestsToBackUp(services, options).filter(
-    // Of all guests those that the caller may back up.
+    // Keep only the guests that the caller is allowed to back up.
     ({ vmid }) =>
       task.user === 'root@pam' || services.access.privileges(task.user, `/vms/${vmid}`).has('VM.Backup'),
   );
@@ -101,13 +104,13 @@ export async function runBackup(services: Services, options: Wish, task: TaskCon
         }
         const made = await backupGuest(services, guest, settings, hook, part);
         results.push({ vmid, duration: duration(), ...made });
-        // Done: what comes later does not take it back.
+        // Commit the finished backup, so that a later failure does not roll it back.
         task.keep();
         await noteBackup(services, vmid, settings.storage, made.volid, task);
       } catch (error) {
         await task.takeBack();
         if (!task.signal.aborted && isGone(services, vmid) && !triedAgain.has(guest)) {
-          // Its migration has begun just before its backup.
+          // A migration started just before the backup, so queue the guest again.
           triedAgain.add(guest);
           waiting.push(guest);
           continue;
@@ -160,8 +163,8 @@ export async function runBackup(services: Services, options: Wish, task: TaskCon
 }
 
 /**
- * Guests may move while those before them are backed up. The other node has a run of its own for it, which reports by itself: runs
- * that wait for each other would never end.
+ * Starts the backup of a guest that was migrated while it was queued. The other node runs and reports the job
+ * on its own. This function does not wait for it, because two runs that wait for each other would deadlock.
  */
 async function backUpThere(
   services: Services,
@@ -180,7 +183,10 @@ async function backUpThere(
   );
 }
 
-/** Copies the new backups to a second storage. Gives what went wrong: the backups themselves are there. */
+/**
+ * Copies the new backups to a second storage. Returns an error message instead of throwing, because the
+ * backups themselves succeeded.
+ */
 async function copyTo(
   services: Services,
   { 'copy-to': to }: Wish,
@@ -213,7 +219,10 @@ async function noteBackup(
   await note(services, vmid, { backup: { time: now(), volume }, sameDisk }, task);
 }
 
-/** The backup counts, also when a cluster without a quorum cannot write that down. */
+/**
+ * Stores the backup state and only warns on failure. The backup is valid even if a cluster without quorum
+ * cannot record it.
+ */
 async function note(
   { store }: Services,
   vmid: number,
@@ -229,7 +238,7 @@ async function note(
   );
 }
 
-/** One run at a time on a node: they would only take the disks from each other. */
+/** Allows only one run at a time per node, because concurrent runs would just compete for disk I/O. */
 function inTurn(
   { locks }: Services,
   minutes: number,
@@ -242,7 +251,7 @@ function inTurn(
   return locks.with('vzdump', work, { timeout: minutes * 60_000, signal: task.signal });
 }
 
-/** The progress of one of several guests. */
+/** Returns a task that scales the progress of one guest to its share of the run. */
 function partOf(task: TaskContext, index: number, count: number): TaskContext {
   return {
     ...task,

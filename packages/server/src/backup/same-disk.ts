@@ -1,4 +1,7 @@
-/** Does a backup storage lie on the disk that holds a guest? Then both are lost together. */
+/**
+ * Returns whether the backup storage is on the same disk as the guest, in which case a disk failure would
+ * destroy both.
+ */
 import { stat } from 'node:fs/promises';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../guests/core/guest-store.ts';

@@ -1,4 +1,7 @@
-/** Copies of backups on a storage that only another node of the cluster has: that node fetches them. */
+/**
+ * Copies backups to a storage that is only available on another cluster node. That node pulls the backups
+ * from this one.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,7 +15,7 @@ import { untilEnded } from '../storage/streams/node-copy.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { CopyWish } from './copy-backups.ts';
 
-/** The node that has the storage, when this one does not. */
+/** Returns a node on which the storage is available, or undefined if it is available on this node. */
 export function otherNodeOf(
   { storage, store, settings }: Pick<GuestServices, 'storage' | 'store' | 'settings'>,
   to: string,

@@ -1,4 +1,4 @@
-/** Where the backup of a guest goes: an archive, or a deduplicated backup in a datastore. */
+/** Writes a guest's backup either as an archive or as a deduplicated backup in a datastore. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -27,11 +27,11 @@ export interface BackupWish {
   readonly guest: BackupGuest;
   readonly settings: BackupSettings;
   readonly begin: Date;
-  /** The guest ran and has been shut down for its backup. */
+  /** True if the guest was shut down for this backup and must be restarted. */
   readonly restart: boolean;
 }
 
-/** Gives the volume id of the new backup. The caller holds the guest. */
+/** Writes the backup as an archive and returns its volume ID. The caller must hold the guest lock. */
 export async function writeArchive(
   services: GuestServices,
   wish: BackupWish,
@@ -63,13 +63,19 @@ export async function writeArchive(
   return services.storage.adopt(storage, 'backup', file, staged, task);
 }
 
-/** A clock that was set back must not make a backup older than the last one: retention would remove it at once. */
+/**
+ * Returns a timestamp later than that of the last backup. If the clock was set back, retention would
+ * otherwise remove the new backup immediately.
+ */
 async function timeAfterLast({ storage }: GuestServices, wish: BackupWish): Promise<Date> {
   const [last] = await markedBackups(storage, wish.settings.storage, {}, wish.guest);
   return new Date(Math.max(wish.begin.getTime(), ((last?.ctime ?? 0) + 1) * 1000));
 }
 
-/** A task writes to its storage itself, also to a folder of a server: the driver's own process is for short calls. */
+/**
+ * Returns the directory for the archive. The task writes there directly, even on network storage, because the
+ * driver's process is only meant for short calls.
+ */
 async function archiveFolder({ storage }: GuestServices, id: string): Promise<string> {
   const driver = await storage.driver(id);
   const folder = (await driver.stagingFolder('backup')) ?? backupFolder(driver);
@@ -77,10 +83,10 @@ async function archiveFolder({ storage }: GuestServices, id: string): Promise<st
   throw new RyokanError('unsupported', msg('backup.noFiles')`Storage '${id}' cannot hold backup files`);
 }
 
-/** Removes an unfinished backup from the datastore of a storage: `{ storage, name }`. */
+/** Undo step that removes an incomplete backup from a storage's datastore. Arguments: `{ storage, name }`. */
 export const snapshotUndo = 'backup.snapshot';
 
-/** The same in a datastore. */
+/** Writes the backup to a datastore and returns its volume ID. The caller must hold the guest lock. */
 export async function writeSnapshot(
   services: GuestServices,
   datastore: Datastore,
@@ -152,7 +158,10 @@ const readOptions = (services: GuestServices, { guest, settings, restart }: Back
   scratch: settings.scratch ?? scratchStorage(services, guest.vmid),
 });
 
-/** That of the VM's first disk: what the guest overwrites is as large there as anywhere. */
+/**
+ * Returns the default fleecing storage, which is that of the VM's first disk. The overwritten data needs the
+ * same space on any storage.
+ */
 function scratchStorage(services: GuestServices, vmid: number): string {
   const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
   const first = disksInBackup(properties).included[0];
@@ -161,7 +170,7 @@ function scratchStorage(services: GuestServices, vmid: number): string {
 
 export const two = (value: number): string => String(value).padStart(2, '0');
 
-/** `2026_01_31-23_59_59` in the node's time zone. */
+/** Formats a time as `2026_01_31-23_59_59` in the node's time zone. */
 export function timeName(time: Date): string {
   const date = [time.getFullYear(), two(time.getMonth() + 1), two(time.getDate())];
   return `${date.join('_')}-${[time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join('_')}`;

@@ -1,6 +1,7 @@
 /**
- * The process that shows the configuration as files: `node config-files.js DATA FOLDER`. It speaks to the kernel by /dev/fuse
- * and needs no library. The daemon starts it and never reads the folder itself; when the daemon goes, the folder goes too.
+ * Entry point of the FUSE server that exposes the config as files: `node config-files.js DATA FOLDER`. It
+ * talks to the kernel directly through /dev/fuse, without a library. The daemon starts it but never reads the
+ * mount itself. The mount is removed when the daemon exits.
  */
 import { spawnSync } from 'node:child_process';
 import { openSync, read, writeSync } from 'node:fs';
@@ -35,7 +36,9 @@ if (mounted.status !== 0) {
   process.exit(1);
 }
 
-/** Also while somebody is in the folder; what they do there fails from then on. */
+/**
+ * Unmounts lazily so that it works even while the mount is in use. Further access by those processes fails.
+ */
 const end = (): never => {
   spawnSync('/usr/bin/umount', ['-l', folder], { stdio: 'ignore' });
   process.exit(0);
@@ -48,7 +51,7 @@ function next(): void {
   const buffer = Buffer.alloc(requestSize);
   read(device, buffer, 0, buffer.length, null, (error, length) => {
     const code = error && errorCode(error);
-    // Unmounted by hand.
+    // The file system was unmounted manually.
     if (code === 'ENODEV') return end();
     if (!error) void serve(buffer.subarray(0, length));
     else if (code !== 'EINTR' && code !== 'EAGAIN' && code !== 'ENOENT')
@@ -64,7 +67,7 @@ async function serve(bytes: Buffer): Promise<void> {
   try {
     writeSync(device, answer(request.id, result.error, result.body));
   } catch (error) {
-    // The caller was interrupted and waits no more.
+    // ENOENT means that the caller was interrupted and is no longer waiting.
     if (errorCode(error) !== 'ENOENT') process.stderr.write(`/dev/fuse: ${messageOf(error)}\n`);
   }
 }

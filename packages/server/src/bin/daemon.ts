@@ -1,6 +1,6 @@
 /**
- * The daemon: the one place that wires all layers of a node. Started by `./ryokan up` or systemd as
- * `node dist/daemon.js --data DIR`; DATA and its settings are there by then.
+ * Entry point of the daemon, the only place that wires all layers of a node together. `./ryokan up` or
+ * systemd starts it as `node dist/daemon.js --data DIR`, after DATA and its settings have been created.
  */
 import { parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -14,11 +14,11 @@ process.title = 'ryokan-daemon';
 keepMemorySettings();
 
 const log = createLogger('daemon');
-// An exception that one user's console, one guest or one timer has caused must not take the node from everybody else.
+// An uncaught exception from a single console, guest or timer must not take down the node for all users.
 keepServing();
 
 const node = await startNode(values.data).catch((error: unknown) => {
-  // A refusal says what to do; the stack of anything else is needed to find its cause.
+  // A RyokanError message tells the user what to do. Other errors need a stack trace to be diagnosed.
   if (error instanceof RyokanError) log.fatal(`the node cannot start: ${error.message}`);
   else log.fatal({ err: error }, 'the node cannot start');
   process.exit(1);

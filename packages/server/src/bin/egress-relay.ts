@@ -1,7 +1,9 @@
 /**
- * Runs a program that has no network of its own, and gives it one way out: connections to a port of its loopback
- * interface go on to the socket of the node's proxy (host/net/egress-proxy.ts). Whatever addresses the program is made to ask
- * for, it reaches nothing else. Arguments: the program and its own.
+ * Runs a program that has no network access and relays its connections from a loopback port to the node's
+ * proxy socket (host/net/egress-proxy.ts). The proxy is all that the program can reach, whichever addresses
+ * it requests.
+ *
+ * Arguments: the program, followed by its arguments.
  */
 import { spawn } from 'node:child_process';
 import { type AddressInfo, connect, createServer } from 'node:net';

@@ -1,6 +1,6 @@
 /**
- * The gateway process: everything that parses bytes from the network, without root rights. The daemon starts it as
- * user `ryokan` and hands over certificate and key on standard input, so that it can read no key from disk.
+ * Entry point of the gateway, the unprivileged process that parses all network input. The daemon starts it as
+ * user `ryokan` and passes the certificate and key on stdin, so the gateway needs no access to keys on disk.
  */
 import type { EventEmitter } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -19,14 +19,14 @@ import { tlsRules } from '../gateway/tls-rules.ts';
 import { nodeServerName } from '../host/net/peer-https-agent.ts';
 import { keepServing, reportUnexpected } from '../host/unexpected-errors.ts';
 
-/** How long a client may take for its request's header lines, and for the TLS handshake (ms). */
+/** Timeout for the request headers and for the TLS handshake, in ms. */
 const headerTimeout = 10_000;
 
-/** One line to the daemon, which has the log. */
+/** Sends a one-line JSON message to the daemon, which does the logging. */
 const say = (message: GatewayWord): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
 
 async function main(): Promise<void> {
-  // The daemon has gone: the end of its link ends this process too.
+  // A write error means that the daemon has exited. This process exits as soon as the daemon link closes.
   process.stdout.on('error', () => {});
   keepServing();
   reportUnexpected((error, where) =>
@@ -48,7 +48,7 @@ async function main(): Promise<void> {
   const limits = {
     maxHeaderSize,
     headersTimeout: headerTimeout,
-    // Uploads may last for hours; bodies of other calls have a limit of their own.
+    // Uploads can take hours. Other request bodies have a separate timeout.
     requestTimeout: 0,
     connectionsCheckingInterval: 5_000,
     keepAliveTimeout: 65_000,
@@ -93,14 +93,15 @@ interface Servers {
 }
 
 /**
- * One port for all: a TLS handshake begins with byte 22 and, when another node calls, names nodeServerName. Anything
- * else is plain HTTP: to be redirected, or a CONNECT of a SPICE viewer, which speaks TLS behind that.
+ * Serves all protocols on one port. A TLS handshake starts with byte 22, and contains `nodeServerName` if the
+ * client is another node. Anything else is plain HTTP, which is either redirected to HTTPS or is a SPICE
+ * viewer's CONNECT request for a TLS tunnel.
  */
 function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void {
   const front = createServer({ noDelay: true }, (socket) => {
     socket.on('error', () => socket.destroy());
     noteConnection(socket);
-    // A connection that sends nothing is closed.
+    // Close connections that send no data.
     const timer = setTimeout(() => socket.destroy(), headerTimeout);
     socket.once('close', () => clearTimeout(timer));
     socket.once('readable', () => {
@@ -117,7 +118,8 @@ function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void
     process.exit(1);
   });
   front.listen({ port: settings.port, host: settings.listen }, () => {
-    // Node.js starts to watch headersTimeout when a server begins to listen, which these never do by themselves.
+    // Node.js enforces headersTimeout only after the 'listening' event. These servers never listen
+    // themselves, so emit the event manually.
     for (const server of [tls, nodes, plain]) server.emit('listening');
     say({ listening: true });
   });

@@ -1,6 +1,7 @@
 /**
- * The process that writes the node's heartbeats and measures the silence of the others: `node heartbeat.js DATA`. The guard starts
- * it (packages/guard/main.c) and speaks to it by standard input and output, so that it goes on when the daemon does not.
+ * Entry point of the process that writes this node's heartbeats and detects missed heartbeats of other nodes
+ * (`node heartbeat.js DATA`). The guard (packages/guard/main.c) starts it and talks to it over stdin and
+ * stdout, so it keeps running when the daemon is down.
  */
 import { appendFile, readFile, stat, truncate } from 'node:fs/promises';
 import { uptime } from 'node:os';
@@ -18,12 +19,12 @@ const [, , data = ''] = process.argv;
 process.title = 'ryokan-heartbeat';
 const paths = dataPaths(data);
 const logFile = join(paths.log, 'guard.log');
-/** The log begins anew at this size (bytes). */
+/** Size in bytes above which the log is truncated. */
 const longestLog = 1024 * 1024;
 const every = 1000;
 
 let repeated = '';
-/** Never waited for: a disk that stands still must not hold up heartbeats. */
+/** Logs a line without awaiting the write, so that a stalled disk cannot delay heartbeats. */
 const log = (line: string): void => {
   if (line === repeated) return;
   repeated = line;
@@ -40,10 +41,16 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 let settings: HeartbeatSettings | undefined;
 let settingsText = '';
-/** One for heartbeats and one for the watch, so that a lost member of the one does not disturb the other. */
+/**
+ * Separate clients for heartbeats and the watch, so that one client losing its etcd member does not affect
+ * the other.
+ */
 let clients: { readonly beat: EtcdClient; readonly watch: EtcdClient } | undefined;
 
-/** Connects again when the daemon has written that members or certificates have changed. */
+/**
+ * Reconnects when the daemon has updated the settings file, which it does when members or certificates
+ * change.
+ */
 async function refresh(): Promise<void> {
   const text = await readFile(heartbeatSettings(paths), 'utf8').catch(() => '');
   if (text === settingsText || text === '') return;

@@ -1,6 +1,6 @@
 /**
- * The parser process: reads one file that a stranger brought along and says what is in it, as lines of JSON. It runs in
- * a sandbox with nothing but that file (see storage/import/parser-process.ts) and ends with its answer.
+ * Entry point of the import parser, which reads one untrusted file, prints the result as JSON lines and
+ * exits. It runs in a sandbox that contains only that file (see storage/import/parser-process.ts).
  */
 
 import { readFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { checkArchive, openArchive } from '../storage/import/archive.ts';
 import { missingEnd } from '../storage/import/image-end.ts';
 import { type ParserLine, type ParserQuestion, parserInput } from '../storage/import/parser-process.ts';
 
-/** Written and flushed at once: the process may end right after. */
+/** Writes a line and waits until it is flushed, because the process may exit right afterwards. */
 function say(line: ParserLine): Promise<void> {
   return new Promise((resolve) => process.stdout.write(`${JSON.stringify(line)}\n`, () => resolve()));
 }

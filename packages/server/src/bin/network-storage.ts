@@ -1,6 +1,7 @@
 /**
- * Works on the files of one network storage for a daemon or worker, which must not wait for a server that is gone. Started
- * with the storage as a `dir` definition; ends with its caller.
+ * Entry point of the helper process that performs file operations on one network storage, so that the daemon
+ * or a worker never blocks on an unreachable server. It takes the storage as a `dir` definition and exits
+ * with its parent.
  */
 import { RemoteCalls } from '../host/ipc/remote-calls.ts';
 import type { StorageConfig } from '../storage/driver.ts';
@@ -12,7 +13,10 @@ const config = JSON.parse(process.argv[2] ?? '') as StorageConfig;
 const driver = createDirDriver(config);
 type Work = (...args: unknown[]) => Promise<unknown>;
 
-/** Before every call: without the mount its folder is one of the node's own disk. */
+/**
+ * Checks the mount before every call. Without the mount, the path would be a directory on the node's local
+ * disk.
+ */
 const mounted =
   (work: Work): Work =>
   async (...args) => {

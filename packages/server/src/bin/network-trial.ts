@@ -1,6 +1,7 @@
 /**
- * The process that holds a change on trial, in the folder that it is given: of the host's network (network/host/trial/process.ts),
- * or with --firewall of the node's rules (network/firewall/trial.ts).
+ * Entry point of the process that supervises a trial change, using the directory given as its argument. It
+ * handles host network changes (network/host/trial/process.ts) or, with --firewall, the node's firewall rules
+ * (network/firewall/trial.ts).
  */
 import { parseArgs } from 'node:util';
 import { guardFirewallTrial } from '../network/firewall/trial.ts';

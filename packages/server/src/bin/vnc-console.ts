@@ -1,6 +1,7 @@
 /**
- * The process of one graphical console: a VNC server on a terminal. It reads what a client and a guest's program send,
- * so it runs in a sandbox with nothing but two connections (see console/vnc-target.ts) and ends with either of them.
+ * Process that serves one terminal as a graphical console over VNC. It parses untrusted input from the client
+ * and the guest, so it runs in a sandbox with only two connections (see console/vnc-target.ts). It exits when
+ * either of them closes.
  */
 import { Socket } from 'node:net';
 import {
@@ -21,7 +22,10 @@ const terminal = new Socket({ fd: terminalDescriptor });
 client.on('error', () => client.destroy());
 terminal.on('error', () => terminal.destroy());
 
-/** Ends the process: quietly when one side has gone, with the reason on stderr when the client broke the protocol. */
+/**
+ * Exits silently if either side disconnected, or with a message on stderr if the client violated the
+ * protocol.
+ */
 function end(error: unknown): never {
   if (error instanceof RfbError) console.error(error.message);
   else if (!(error instanceof EndOfStream) && !client.destroyed && !terminal.destroyed) throw error;

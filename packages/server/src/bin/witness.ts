@@ -1,7 +1,7 @@
 /**
- * A witness: a machine that gives a cluster one more vote and nothing else. It runs etcd, and looks after it as the nodes do
- * after theirs. Started by `./ryokan witness` as `node dist/witness.js --data DIR`; before that once with `--join`, which only joins
- * and reads the join token from its standard input.
+ * A witness is a machine that only adds a vote to a cluster. It runs etcd and maintains it in the same way as
+ * the nodes do. `./ryokan witness` starts it as `node dist/witness.js --data DIR`. It is first run once with
+ * `--join`, which reads the join token from stdin, joins the cluster and exits.
  */
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -87,7 +87,7 @@ async function main(): Promise<void> {
     });
   };
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, stop);
-  // Its timers alone would let the process end.
+  // This interval also keeps the process alive, which the membership timers do not.
   setInterval(() => {
     if (membership.removed !== undefined) {
       log.warn('the cluster has removed this witness');

@@ -1,7 +1,7 @@
 /**
- * A worker process: connects to the daemon, waits for a job, runs it, ends. It is loaded and connected before there
- * is a job, so that a task starts in milliseconds. It outlives the daemon and connects again when that is back. When a
- * task has ended well and others wait for a worker, the daemon gives it another one instead of letting it end.
+ * Worker process that connects to the daemon, waits for a job and runs it. It loads and connects in advance,
+ * so that a task starts within milliseconds. It survives a daemon restart and reconnects afterwards. After a
+ * successful task, the daemon may give it another one instead of letting it exit.
  */
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -23,7 +23,7 @@ let job: Job | undefined;
 let running: TaskContext | undefined;
 let socket: Socket | undefined;
 
-/** Tasks do their work themselves; what they would start as tasks of their own they call directly. */
+/** A worker cannot start other tasks. A task calls the underlying operation directly instead. */
 const noTasks: Tasks = {
   start: () => Promise.reject(new Error('a worker cannot start tasks')),
   list: () => ({ rows: [], total: 0 }),
@@ -34,7 +34,7 @@ const noTasks: Tasks = {
   wait: () => Promise.reject(new Error('a worker cannot wait for tasks')),
 };
 
-/** Opened before the job comes: this is what takes time. */
+/** Created before a job arrives, because this is the slow part of startup. */
 const core: Core = await createCore({
   dataDir,
   role: 'worker',
@@ -63,13 +63,13 @@ function connectDaemon(): Promise<boolean> {
 }
 
 async function lostDaemon(): Promise<void> {
-  // Without a job there is nothing to do for a daemon that is gone.
+  // An idle worker has no reason to wait for the daemon to return.
   if (!job) process.exit(0);
   while (!(await connectDaemon())) await sleep(250);
 }
 
 function receive(message: ToWorker): void {
-  // Without a job it was meant for the one that has just ended.
+  // If there is no job, the stop request was meant for the task that just ended.
   if (message.type === 'stop') {
     if (job) abort.abort();
   } else if (!job) {
@@ -90,7 +90,7 @@ async function work(current: Job): Promise<void> {
     },
     { db, logFolder: paths.taskLogs, undos, signal: abort.signal, tell },
   );
-  // After a failure nobody knows what is left in this process.
+  // Reuse the process only after a success, because a failed task may leave it in an unknown state.
   if (good && !abort.signal.aborted && socket?.writable) {
     job = undefined;
     abort = new AbortController();
@@ -98,7 +98,7 @@ async function work(current: Job): Promise<void> {
     return;
   }
   socket?.removeAllListeners('close');
-  // The daemon must have read the end before the connection closes.
+  // Flush the `end` message to the daemon before exiting.
   if (socket) socket.end(() => process.exit(0));
   else process.exit(0);
 }

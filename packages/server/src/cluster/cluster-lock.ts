@@ -1,7 +1,8 @@
 /**
- * Locks among the nodes of a cluster, for things that several nodes could change at the same time and that no store guards: the
- * metadata of a volume group on a SAN. A lock is a document that its holder renews. Clocks are not compared: who waits takes it over
- * when it has not changed for `expiry` by his own clock.
+ * Cluster-wide locks for resources that several nodes can modify and that no store protects, such as the
+ * metadata of a volume group on a SAN. A lock is a document that its holder renews periodically. Clocks are
+ * never compared between nodes. A waiter takes over the lock once it has seen no renewal for `expiry` ms on
+ * its own clock.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,13 +15,13 @@ export interface ClusterLockOptions {
   /** Name of this node. */
   readonly node: string;
   readonly signal?: AbortSignal;
-  /** Milliseconds to wait for the lock. */
+  /** Maximum time to wait for the lock, in ms. */
   readonly timeout?: number;
-  /** Milliseconds after which a lock that nobody renews is free. */
+  /** Time in ms after which a lock that has not been renewed can be taken over. */
   readonly expiry?: number;
 }
 
-/** Where Proxmox VE has such locks, too. */
+/** Proxmox VE keeps its cluster locks under the same path. */
 const pathOf = (name: string): string => `priv/lock/${name}`;
 
 interface Holder {
@@ -31,7 +32,10 @@ interface Holder {
   readonly renewed: number;
 }
 
-/** Runs `work` while no other node and no other process holds `name`. Rejects with 'locked' after the timeout. */
+/**
+ * Runs `work` while holding the lock `name`, which excludes all other nodes and processes. Rejects with
+ * 'locked' on timeout.
+ */
 export async function withClusterLock<T>(
   store: ConfigStore,
   name: string,
@@ -50,7 +54,7 @@ export async function withClusterLock<T>(
         const text = JSON.stringify({ ...me, renewed: ++renewed });
         revision = await store.commit([{ path, revision }], [{ path, text }], { author: node });
       })
-      // Without a quorum nobody else gets it either.
+      // Ignore a failed renewal. Without quorum, no other node can take the lock either.
       .catch(() => {});
   }, expiry / 4);
   try {
@@ -95,7 +99,10 @@ async function take(
   }
 }
 
-/** A holder on this node whose process has ended cannot give it back. */
+/**
+ * Returns true if the lock can never be released, because it is unreadable or its holder is a process on this
+ * node that has exited.
+ */
 function isDead(doc: Doc, node: string): boolean {
   const holder = holderOf(doc);
   if (!holder) return true;

@@ -1,12 +1,14 @@
 /**
- * What nodes can do beyond those of the first release with clusters. During an upgrade nodes of two adjacent releases work
- * together, so whatever an older one would not understand waits until it has it: each node enters its list in cluster.json.
+ * Feature flags for capabilities added after the first release with cluster support. Nodes of two adjacent
+ * releases run together during an upgrade, so a feature must not be used until the older node supports it.
+ * Each node publishes its list in cluster.json.
  */
 import type { Member, Members } from './members-document.ts';
 
 /**
- * Names are added and never removed or used again.
- * - `news`: tells the others of its resources and tasks over a stream, and shows its certificate when it calls them.
+ * Never remove or reuse a name.
+ * - `news`: the node streams its resources and tasks to its peers, and presents its certificate when calling
+ *   them.
  */
 export const ownFeatures = ['news'] as const;
 
@@ -15,6 +17,6 @@ export type Feature = (typeof ownFeatures)[number];
 export const hasFeature = (member: Pick<Member, 'features'>, feature: Feature): boolean =>
   member.features?.includes(feature) === true;
 
-/** For changes of shared documents that older nodes could not read. */
+/** Use this to gate changes to shared documents that older nodes could not read. */
 export const everyNodeHas = ({ nodes }: Members, feature: Feature): boolean =>
   Object.values(nodes).every((member) => hasFeature(member, feature));

@@ -14,7 +14,7 @@ const parts = { paths, settings: { node: 'pve3' } };
 let member: { address: string; port: number; fingerprint: string };
 let close: () => void;
 
-/** Another node, which has removed the one with the authority in `paths`. */
+/** Starts a fake peer node that has removed the node whose CA is in `paths`. */
 beforeAll(async () => {
   mkdirSync(paths.pki);
   const { authority } = await makeIdentity(paths, 'pve3', ['127.0.0.1']);

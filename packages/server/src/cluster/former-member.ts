@@ -1,6 +1,6 @@
 /**
- * How a node learns that its cluster has removed it. The others do not trust it any more, so to it that looks like a broken
- * network; their API answers the question whether they have removed a node with this authority.
+ * Lets a node detect that it was removed from its cluster. Its peers no longer trust it, which looks like a
+ * network failure, so it asks their API whether its CA belongs to a removed node.
  */
 
 import { readTextIfPresent } from '../host/files.ts';
@@ -12,11 +12,11 @@ import { askNode } from './rpc/node-request.ts';
 
 const timeout = 2000;
 
-/** Whether a cluster has removed the node with this authority. A node that has joined again has a new one. */
+/** Returns whether the node with this CA digest was removed. A node that rejoins gets a new CA. */
 export const isFormer = ({ removed = {} }: Members, authority: string): boolean =>
   Object.values(removed).some((one) => one.authority === authority);
 
-/** Asks the other nodes; false when none answers. */
+/** Asks the other nodes whether this node was removed. Returns false if none of them responds. */
 export async function wasRemoved(
   { paths, settings }: { readonly paths: DataPaths; readonly settings: { readonly node: string } },
   nodes: Readonly<Record<string, NodeAddress>>,

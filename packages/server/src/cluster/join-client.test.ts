@@ -13,12 +13,12 @@ import { clusterFiles, makeIdentity } from './pki/cluster-certificates.ts';
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-join-')));
 let target: { hostname: string; fingerprint: string };
 let close: () => void;
-/** Calls of the joining node: path and form. */
+/** Path and form data of each request from the joining node. */
 let calls: (readonly [path: string, form: Readonly<Record<string, string>>])[] = [];
 let secondFactor: string | undefined;
 let isOld = false;
 
-/** A member of the cluster, at which root@pam has the password `right` and maybe a second factor. */
+/** Simulates a cluster member on which root@pam has the password `right` and optionally a second factor. */
 function answer(path: string, form: Readonly<Record<string, string>>): object | undefined {
   if (path === '/cluster/config/join-token') return { token: 'made' };
   if (path !== '/access/ticket') return {};

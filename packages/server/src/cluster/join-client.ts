@@ -1,4 +1,7 @@
-/** The joining node's side of a join: logs in at a member of the cluster, or shows its join token, and applies. */
+/**
+ * Client side of a cluster join. Authenticates to a cluster member with a password or join token and requests
+ * admission.
+ */
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { connect } from 'node:tls';
@@ -13,25 +16,25 @@ import type { Admission, Applicant } from './membership.ts';
 import { askNode, connectTimeout } from './rpc/node-request.ts';
 
 export interface JoinTarget {
-  /** Name or address, with `:PORT` unless that is 8006. */
+  /** Host name or address, with `:PORT` unless the port is 8006. */
   readonly hostname: string;
   readonly fingerprint?: string | undefined;
   readonly password?: string | undefined;
-  /** Second factor of root@pam there. */
+  /** Second factor for root@pam on the cluster member. */
   readonly otp?: string | undefined;
   readonly token?: string | undefined;
 }
 
 export type Preview = ResultOf<typeof clusterPreview>;
 
-/** Below the 30 s after which a gateway gives up. */
+/** Stays below the 30 s gateway timeout. */
 const timeout = 29_000;
 
-/** A member of the cluster that lets this node in. */
+/** Client for the cluster member that admits this node. */
 export class JoinClient {
   private constructor(
     readonly member: NodeAddress,
-    /** Good for another join within the hour. */
+    /** The join token. It can be reused for another join within one hour. */
     readonly token: string,
   ) {}
 
@@ -69,7 +72,7 @@ interface Login {
   readonly NeedTFA?: number;
 }
 
-/** A join token, made with the password of root@pam. */
+/** Logs in as root@pam and creates a join token. */
 async function tokenFor(member: NodeAddress, { password = '', otp }: JoinTarget): Promise<string> {
   const username = 'root@pam';
   let login = await post<Login>(member, '/access/ticket', { username, password });
@@ -97,7 +100,10 @@ async function addressOf({ hostname, fingerprint }: JoinTarget): Promise<NodeAdd
   return { address, port, fingerprint: fingerprint ?? (await vouchedFingerprint(address, port)) };
 }
 
-/** Without a fingerprint the certificate must be one that this machine trusts anyway. */
+/**
+ * Returns the server's fingerprint if this host's CA store trusts its certificate. Used when the user gave no
+ * fingerprint.
+ */
 export function vouchedFingerprint(host: string, port: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port, servername: isIP(host) ? '' : host });
@@ -146,7 +152,8 @@ async function post<Answer>(
   const body: { data?: Answer } & Partial<ErrorBody> =
     text === '' ? {} : (JSON.parse(text) as { data?: Answer } & Partial<ErrorBody>);
   if (answer.status === 200 && body.data) return body.data;
-  // The first release with clusters has no such call. It asks for a login before it says so.
+  // The first release with cluster support lacks this endpoint. It responds with 401 instead of 501 to an
+  // unauthenticated request.
   if (answer.status === 501 || (answer.status === 401 && answer.reason === 'No ticket'))
     throw new RyokanError(
       'unsupported',

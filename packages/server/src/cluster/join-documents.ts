@@ -1,4 +1,4 @@
-/** The configuration of a cluster, open in a node that still has its own. */
+/** Runs `work` with a temporary replica of a cluster's config, while this node still uses its own config. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

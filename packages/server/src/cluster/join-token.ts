@@ -1,4 +1,7 @@
-/** Tokens with which a node joins without a password: made by root on a member, good for one hour. */
+/**
+ * Join tokens let a node join without a password. They are created by root on a cluster member and are valid
+ * for one hour.
+ */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,7 +10,7 @@ import { type ConfigStore, update } from '../config-store/store.ts';
 const path = 'priv/join-token.json';
 const validFor = 3600_000;
 
-/** Valid at the same time; the oldest goes first. */
+/** Maximum number of valid tokens. The oldest is dropped first. */
 const mostTokens = 5;
 
 interface Stored {
@@ -19,13 +22,13 @@ const digestOf = (token: string): string => createHash('sha256').update(token).d
 
 function readTokens(text = '[]'): readonly Stored[] {
   const stored = JSON.parse(text) as Stored | readonly Stored[];
-  // Earlier versions kept one.
+  // Earlier versions stored a single token instead of a list.
   const all = 'digest' in stored ? [stored] : stored;
   return all.filter(({ until }) => until > Date.now());
 }
 
 export async function makeJoinToken(store: ConfigStore): Promise<string> {
-  // Hexadecimal: a token that begins with a hyphen would be an option on the command line.
+  // Use hex because a token that starts with a hyphen would be parsed as a command-line option.
   const token = randomBytes(24).toString('hex');
   const stored: Stored = { digest: digestOf(token), until: Date.now() + validFor };
   await update(store, path, (text) => JSON.stringify([...readTokens(text), stored].slice(-mostTokens)));

@@ -1,4 +1,4 @@
-/** Changes of cluster.json. */
+/** Functions that edit cluster.json. */
 
 import { type ConfigStore, update } from '../config-store/store.ts';
 import {
@@ -12,9 +12,9 @@ import {
 import { authorityDigest } from './pki/cluster-certificates.ts';
 import { forgetTrust } from './pki/trust.ts';
 
-/** Removed nodes that are remembered. */
+/** Maximum number of removed nodes to remember. */
 const mostFormer = 30;
-/** Documents of one transaction: etcd's limit is 64 operations. */
+/** Number of documents per transaction. etcd's operation limit allows at most 64. */
 export const batchSize = 40;
 
 export async function changeMembers(store: ConfigStore, edit: (members: Members) => Members): Promise<void> {
@@ -24,20 +24,23 @@ export async function changeMembers(store: ConfigStore, edit: (members: Members)
   });
 }
 
-/** With other facts about a node or the witness. A node that was removed meanwhile stays so. */
+/**
+ * Replaces the entry of a node or the witness. A node that has been removed in the meantime is not added
+ * back.
+ */
 export function setMember(members: Members, name: string, member: Member): Members {
   const { nodes, witness } = members;
   if (witness?.name === name) return { ...members, witness: { ...member, name } };
   return nodes[name] ? { ...members, nodes: { ...nodes, [name]: member } } : members;
 }
 
-/** Marks it; its entry goes when it is no member of etcd any more. */
+/** Marks a member as leaving. Its entry is deleted once it has left etcd. */
 export function markLeaving(members: Members, name: string, how: 'removed' | 'left'): Members {
   const member = members.witness?.name === name ? members.witness : members.nodes[name];
   return member ? setMember(members, name, { ...member, leaving: how }) : members;
 }
 
-/** The last step of a removal: from now on nobody trusts these members. */
+/** Performs the last step of a removal, after which no node trusts these members. */
 export async function forgetMembers(store: ConfigStore, names: readonly string[]): Promise<void> {
   const time = Math.floor(Date.now() / 1000);
   const former = Object.entries(readMembers(store)?.nodes ?? {}).filter(
@@ -52,7 +55,7 @@ export async function forgetMembers(store: ConfigStore, names: readonly string[]
       name,
       { authority: authority === undefined ? '' : authorityDigest(authority), time },
     ]);
-    // Another node may have done this in the meantime.
+    // Another node may have recorded the removal already.
     const kept = Object.entries(removed).filter(([name]) => !added.some(([one]) => one === name));
     const isGone = (name: string) => names.includes(name) && nodes[name]?.leaving !== undefined;
     return {
@@ -65,7 +68,7 @@ export async function forgetMembers(store: ConfigStore, names: readonly string[]
   await store.commit([], names.map(forgetTrust));
 }
 
-/** Removes the configuration of guests that have left with their node. */
+/** Deletes the configs of guests that left the cluster with their node. */
 async function forgetGuests(store: ConfigStore, nodes: readonly string[]): Promise<void> {
   const claims = store.list('vmlist/').filter(({ text }) => nodes.includes(text.trim().split(' ')[1] ?? ''));
   const firewalls = claims.map(({ path }) => `firewall/${path.slice('vmlist/'.length)}.fw`);

@@ -1,60 +1,69 @@
 /**
- * `cluster.json`: which nodes the cluster has, and how the others reach them. Who takes part in etcd follows from it, so
- * that an interrupted join or removal is completed by any daemon that reads it.
+ * `cluster.json` lists the cluster's nodes and their addresses. etcd membership is derived from it, so any
+ * daemon that reads it can complete an interrupted join or removal.
  */
 import { isIpv6 } from '@ryokan/api/schema/formats.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 
 export const membersPath = 'cluster.json';
 
-/** A member of etcd, or a node that may become one. */
+/** A node or witness that is, or may become, a member of etcd. */
 export interface Member {
-  /** 1, 2, …; never used again. */
+  /** Sequential ID, starting at 1. IDs are never reused. */
   readonly id: number;
-  /** Where etcd and the other nodes reach it: `link0`. */
+  /** Primary address (`link0`) for etcd and node-to-node traffic. */
   readonly address: string;
-  /** `link1`: an address in another network, used beside the first and instead of it when that fails. */
+  /**
+   * Secondary address (`link1`) on another network. It is used alongside the first and takes over if the
+   * first fails.
+   */
   readonly address1?: string;
-  /** Of its API; 0 for a witness, which has none. */
+  /** API port, or 0 for a witness, which has no API. */
   readonly port: number;
-  /** SHA-256 of the certificate of its API. */
+  /** SHA-256 fingerprint of the node's API certificate. */
   readonly fingerprint: string;
-  /** PEM: checks the passes that it signs, see cluster/rpc/forwarding-token.ts. */
+  /** PEM public key for verifying the node's forwarding tokens. See cluster/rpc/forwarding-token.ts. */
   readonly publicKey: string;
-  /** PEM of its own authority: all others trust exactly those of the present members, see cluster/pki/trust.ts. */
+  /**
+   * The node's own CA certificate in PEM format. Nodes trust exactly the CAs of the current members. See
+   * cluster/pki/trust.ts.
+   */
   readonly authority?: string;
-  /** It goes as soon as another node has its vote; `left`: with its guests, whose configuration the cluster then forgets. */
+  /**
+   * Set while the member is being removed, which completes once another node has taken over its vote. With
+   * `left`, the node takes its guests along and the cluster deletes their configs.
+   */
   readonly leaving?: 'removed' | 'left';
-  /** What it can do, see features.ts; absent in the first release. */
+  /** Supported features (see features.ts). Absent for nodes running the first release. */
   readonly features?: readonly string[];
 }
 
 /** A node that was removed. */
 export interface FormerMember {
-  /** Fingerprint of its authority, by which it can ask what has become of it. */
+  /** Digest of the node's CA, which the node uses to ask whether it was removed. */
   readonly authority: string;
-  /** Seconds since the epoch. */
+  /** Removal time in seconds since the epoch. */
   readonly time: number;
 }
 
 export interface Members {
   readonly name: string;
-  /** Grows with every change. */
+  /** Incremented on every change. */
   readonly version: number;
   readonly nodes: Readonly<Record<string, Member>>;
-  /** Votes without being a node; it breaks the tie of an even number of them. */
+  /** A voter that is not a node. It breaks ties when the number of nodes is even. */
   readonly witness?: Member & { readonly name: string };
-  /** Largest ID that was ever given. */
+  /** Highest ID ever assigned. */
   readonly lastId?: number;
   readonly removed?: Readonly<Record<string, FormerMember>>;
-  /** The last restore of the whole cluster, in milliseconds since the epoch, and the node that it was made on. */
+  /** The node and time (ms since the epoch) of the last cluster-wide restore. */
   readonly restored?: { readonly node: string; readonly time: number };
 }
 
-/** Parsed once: every call for another node asks. */
+/** Cache of the parsed document, which is read on every request for another node. */
 let last: { readonly text: string; readonly members: Members } | undefined;
 
-/** Undefined: the node is on its own. */
+/** Returns undefined on a standalone node. */
 export function readMembers(store: Pick<ConfigStore, 'get'>): Members | undefined {
   const text = store.get(membersPath)?.text;
   if (text === undefined) return undefined;
@@ -64,16 +73,17 @@ export function readMembers(store: Pick<ConfigStore, 'get'>): Members | undefine
 
 export const membersText = (members: Members): string => `${JSON.stringify(members, null, 2)}\n`;
 
-/** All that can be a member of etcd: the nodes and the witness. */
+/** Returns all potential etcd members: the nodes and the witness. */
 export const allMembers = ({ nodes, witness }: Members): ReadonlyMap<string, Member> =>
   new Map([...Object.entries(nodes), ...(witness ? [[witness.name, witness] as const] : [])]);
 
-/** Most nodes with a vote; further ones are clients of etcd. */
+/** Maximum number of voting nodes. Additional nodes are only etcd clients. */
 const mostVoters = 5;
 
 /**
- * The members with a vote: an odd number, the nodes that joined first. Two voters tolerate no more failures than one and stop
- * when either is gone, so the second node of a cluster gets its vote together with the third or with a witness.
+ * Returns the voting members: an odd number of them, chosen in join order. Two voters tolerate no more
+ * failures than one and lose quorum if either fails. The second node therefore becomes a voter only together
+ * with a third node or a witness.
  */
 export function votersOf({ nodes, witness }: Members): string[] {
   const names = Object.keys(nodes)
@@ -85,8 +95,9 @@ export function votersOf({ nodes, witness }: Members): string[] {
 }
 
 /**
- * Whether all that joined before it are members of etcd. A cluster of one has two votes on its way to three: the second has to be that of a
- * node which has proved itself, so that the loss of the newest stops nothing.
+ * Returns whether all voters that joined before `node` are already in etcd. A cluster growing from one voter
+ * to three briefly has two. The second voter must be the older, proven node, so that a failure of the newest
+ * node cannot cost quorum.
  */
 export function isNextVoter(
   node: string,
@@ -99,7 +110,7 @@ export function isNextVoter(
     .every((name) => etcd.some((one) => one.name === name));
 }
 
-/** Where people reach the API of a node; the usual port is left out. */
+/** Formats a node's API address for display, omitting the default port. */
 export function hostOf({ address, port }: Pick<Member, 'address' | 'port'>): string {
   if (port === 8006) return address;
   return `${isIpv6(address) ? `[${address}]` : address}:${port}`;
@@ -111,7 +122,7 @@ export const peerPort = 2380;
 const url = (address: string, port: number): string =>
   `https://${isIpv6(address) ? `[${address}]` : address}:${port}`;
 
-/** Its addresses, the first link first. */
+/** Returns a member's addresses, `link0` first. */
 export const addressesOf = ({ address, address1 }: Pick<Member, 'address' | 'address1'>): string[] =>
   address1 === undefined ? [address] : [address, address1];
 

@@ -1,6 +1,7 @@
 /**
- * This node's part in a cluster: founding one, admitting others, joining, leaving. Which members etcd has follows from cluster.json
- * (cluster/etcd/reconciler.ts), so that an interrupted step is completed by the next round or the next call.
+ * Manages this node's cluster membership: creating a cluster, admitting other nodes, joining and leaving.
+ * etcd membership is derived from cluster.json (cluster/etcd/reconciler.ts), so the reconciler or a repeated
+ * call completes any interrupted step.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -45,33 +46,36 @@ import { hasReported, notUpToDate } from './pki/trust.ts';
 import { Passes } from './rpc/forwarding-token.ts';
 import { askNode } from './rpc/node-request.ts';
 
-/** What a node says of itself when it wants to join. */
+/** The information that a node submits when it asks to join. */
 export interface Applicant extends Omit<Member, 'id' | 'leaving' | 'authority'> {
   readonly name: string;
   readonly authority: string;
-  /** It gives its vote and runs no guests. */
+  /** A witness only votes and runs no guests. */
   readonly isWitness?: boolean;
 }
 
-/** What it gets. */
+/** The cluster's response to a join request. */
 export interface Admission {
   /** Name of the cluster. */
   readonly cluster: string;
-  /** PEM of all whom it has to trust. */
+  /** PEM bundle of the CAs that the new member must trust. */
   readonly authorities: string;
-  /** Members of etcd. */
+  /** Client URLs of the etcd members. */
   readonly endpoints: readonly string[];
 }
 
-/** As whom the node itself calls others; access/ has the users. */
+/** The identity that the node uses for its own calls to other nodes. Users are defined in access/. */
 const itself = { user: 'root@pam', remote: 'local' };
 
-/** How a node is reached, as it says of itself. */
+/** The addresses, port and fingerprint that a node advertises. */
 export type Self = Links & Pick<Member, 'port' | 'fingerprint'>;
 
-/** Milliseconds until a member that was admitted must be let in: the others start anew for it, one after the other. */
+/**
+ * How long a newly admitted member waits to be trusted. The other members must first restart etcd, one at a
+ * time.
+ */
 const admissionTime = 60_000;
-/** Milliseconds for a removal before its caller gets an answer; it is completed anyway. */
+/** How long the caller waits for a removal. The removal continues after the timeout. */
 const removalTime = 25_000;
 
 export class Membership {
@@ -88,12 +92,12 @@ export class Membership {
     return this.parts.store.isClustered ? readMembers(this.parts.store) : undefined;
   }
 
-  /** When the cluster has removed this node, in seconds since the epoch. */
+  /** When this node was removed from the cluster, in seconds since the epoch. */
   get removed(): number | undefined {
     return this.parts.store.removed;
   }
 
-  /** Keeps etcd's members as cluster.json wants them, from now on. */
+  /** Starts reconciling the etcd membership with cluster.json. */
   open(): void {
     this.rounds.open();
   }
@@ -104,12 +108,14 @@ export class Membership {
     this.asked = undefined;
   }
 
-  /** Also one that an interrupted attempt has left. */
+  /** True if etcd is running, even if it was left over from an interrupted attempt. */
   get runsEtcd(): boolean {
     return this.etcd.isRunning;
   }
 
-  /** Other addresses of this node for the others; its etcd answers there after a restart that takes a second. */
+  /**
+   * Changes this node's cluster addresses. Its etcd restarts to listen on them, which takes about a second.
+   */
   async setLinks(links: Links): Promise<void> {
     const { node } = this.parts.settings;
     this.demandMembers();
@@ -120,7 +126,7 @@ export class Membership {
     await this.rounds.run();
   }
 
-  /** Turns this node into a cluster of one. Guests and running tasks notice nothing. */
+  /** Turns this node into a single-node cluster. Guests and running tasks are unaffected. */
   async found(name: string, self: Self): Promise<void> {
     const { store, paths, settings } = this.parts;
     const { node } = settings;
@@ -131,7 +137,7 @@ export class Membership {
       const initialCluster = peerUrls(self).map((url) => `${node}=${url}`);
       await this.etcd.start({ node, member: self, initialCluster: initialCluster.join(','), isNew: true });
       await this.rounds.untilServing(clientUrls(self));
-      // Before the configuration moves, so that there is no moment in which the cluster has no members.
+      // Write cluster.json before uploading the config, so that the cluster never exists without members.
       const nodes = { [node]: { ...self, ...identity, id: 1 } };
       await store.commit([], [{ path: membersPath, text: membersText({ name, version: 1, nodes }) }]);
       await store.found(ownConnection(paths, clientUrls(self)));
@@ -141,7 +147,7 @@ export class Membership {
     }
   }
 
-  /** Enters another node or a witness; it may be called again for a join that was interrupted. */
+  /** Adds a node or witness to the cluster. It can be called again to retry an interrupted join. */
   async admit({ name, isWitness, ...applicant }: Applicant): Promise<Admission> {
     const { store } = this.parts;
     const members = this.demandMembers();
@@ -181,7 +187,10 @@ export class Membership {
     };
   }
 
-  /** First half of a join: makes this node's identity and gets it admitted with what `ask` brings from a member. */
+  /**
+   * First phase of a join. Creates this node's identity and calls `requestAdmission` to have a member admit
+   * it.
+   */
   async apply(
     self: Self,
     ask: (applicant: Applicant) => Promise<Admission>,
@@ -203,8 +212,8 @@ export class Membership {
   }
 
   /**
-   * Second half: `bring` writes into the cluster what this node brings along, while the node still has its own
-   * configuration; then the cluster's takes its place, in one step.
+   * Second phase of a join. `uploadOwnData` copies this node's data into the cluster while the node still has
+   * its own config. The cluster's config then replaces it atomically.
    */
   async enter(endpoints: readonly string[], bring: (cluster: ConfigStore) => Promise<void>): Promise<void> {
     const { store, paths } = this.parts;
@@ -214,7 +223,10 @@ export class Membership {
     await store.join(connection);
   }
 
-  /** Takes back a join that has not come to its end: tells the cluster, if that can be reached, and forgets it. */
+  /**
+   * Rolls back an incomplete join. Notifies the cluster if it is reachable, then deletes the local cluster
+   * state.
+   */
   async withdraw(name: string, member: NodeAddress): Promise<void> {
     if (this.parts.store.isClustered) return;
     await this.askToRemove({ [name]: member }).catch(() => undefined);
@@ -222,8 +234,9 @@ export class Membership {
   }
 
   /**
-   * Takes a node or the witness out of the cluster. From then on nobody trusts it, whatever it has kept. Returns the members
-   * that learn it later: `awaits` says for which ones it is worth waiting.
+   * Removes a node or the witness. Its certificates are no longer trusted afterward, even if it keeps its
+   * keys. Returns the members that have not applied the removal yet. `shouldWaitFor` selects the members to
+   * wait for.
    */
   async remove(
     name: string,
@@ -275,7 +288,8 @@ export class Membership {
     const isMember = Object.keys(others).length > 0 && !force && !(await wasRemoved(this.parts, others));
     if (isMember) {
       const before = store.removed;
-      // The cluster is about to delete the configuration of this node's guests: this copy of it must stay.
+      // Stop replicating first. The cluster is about to delete the configs of this node's guests, and the
+      // local copies must survive.
       await store.setRemoved(true);
       try {
         await this.askToRemove(others);
@@ -289,7 +303,7 @@ export class Membership {
     return backup;
   }
 
-  /** Asks these nodes in turn to remove this one, until one has. */
+  /** Asks each of the given nodes in turn to remove this node, until one succeeds. */
   private async askToRemove(nodes: Readonly<Record<string, NodeAddress>>): Promise<void> {
     const { paths, store, settings } = this.parts;
     const passes = new Passes(store, paths, settings.node);
@@ -305,7 +319,7 @@ export class Membership {
       } catch (error) {
         reason = messageOf(error);
       }
-      // An earlier attempt may have been successful without an answer.
+      // An earlier attempt may have succeeded even though its response was lost.
       if (await wasRemoved(this.parts, nodes)) return;
     }
     throw new RyokanError(
@@ -316,7 +330,10 @@ export class Membership {
     );
   }
 
-  /** Removes what a node on its own does not need: documents about the cluster, etcd, certificates. */
+  /**
+   * Deletes the cluster state that a standalone node does not need: cluster documents, etcd data and
+   * certificates.
+   */
   async forget(): Promise<void> {
     const { store, paths } = this.parts;
     const shared = store.list('cluster').concat(store.list('priv/cluster-ca'));
@@ -328,7 +345,7 @@ export class Membership {
     await removeIdentity(paths);
   }
 
-  /** Replaces this node's certificate; etcd reads it with each new connection. */
+  /** Reissues this node's certificate. etcd reloads it for each new connection. */
   async renewCertificate(): Promise<void> {
     const { paths, settings } = this.parts;
     const self = this.demandMembers().nodes[settings.node];
@@ -336,38 +353,38 @@ export class Membership {
     await certify(paths, settings.node, addresses, clusterFiles(paths).cert);
   }
 
-  /** Whether this cluster has removed the node with this authority. */
+  /** Returns whether the node with this CA digest was removed from the cluster. */
   hasRemoved(authority: string): boolean {
     const { members } = this;
     return members !== undefined && isFormer(members, authority);
   }
 
-  /** Members that may still let a removed node in, as they were off when it was removed. */
+  /** Members that may still trust a removed node because they were offline during its removal. */
   get notUpToDate(): string[] {
     const { members } = this;
     return members ? notUpToDate(this.parts.store, members) : [];
   }
 
-  /** etcd's members as the cluster has them now; rejects with 'unavailable' without a quorum. */
+  /** Returns the current etcd members. Rejects with 'unavailable' without quorum. */
   etcdMembers(): Promise<EtcdMember[]> {
     return this.rounds.list();
   }
 
-  /** How this node reaches etcd; `connection` is another text when members or certificates have changed. */
+  /** This node's etcd endpoints. `connection` changes whenever the members or certificates change. */
   get link(): { readonly endpoints: readonly string[]; readonly connection: string } {
     const { endpoints, connection } = this.parts.store;
     return { endpoints, connection };
   }
 
-  /** Where its members are; known also without a quorum, and none outside of a cluster. */
+  /** Addresses of the etcd members. Available without quorum, and empty on a standalone node. */
   get etcdAddresses(): readonly MemberAddress[] {
     return memberAddresses(this.members, this.parts.store.endpoints);
   }
 
-  /** Whether this node's copy of the configuration has all that the cluster has. */
+  /** Returns whether the local config replica has everything that is in etcd. */
   verify = (): Promise<boolean> => this.parts.store.verify();
 
-  /** Follows a configuration that was restored on another node; resolves when this one has it. */
+  /** Switches to a config that was restored on another node. Resolves once this node has received it. */
   async follow(node: string, time: number): Promise<void> {
     if (!this.demandMembers().nodes[node])
       throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
@@ -375,10 +392,10 @@ export class Membership {
     await this.rounds.run();
   }
 
-  /** Whether changes are possible: asked of etcd by a read that needs a majority. quorum.ts keeps the answer. */
+  /** Checks for quorum with a linearizable read from etcd. quorum.ts caches the result. */
   async hasQuorum(): Promise<boolean> {
     const { endpoints, connection } = this.parts.store;
-    // Asked every second: the connection stays, until members or their certificates change.
+    // This runs every second, so reuse the connection until the members or their certificates change.
     if (this.asked?.connection !== connection) {
       this.asked?.client.close();
       this.asked = { client: new EtcdClient(endpoints, clusterTls(this.parts.paths)), connection };
@@ -392,7 +409,7 @@ export class Membership {
     }
   }
 
-  /** Until a member of etcd lets this node in. */
+  /** Waits until an etcd member accepts this node's certificate. */
   private async untilTrusted(endpoints: readonly string[]): Promise<void> {
     const client = new EtcdClient(endpoints, clusterTls(this.parts.paths));
     try {
@@ -407,7 +424,10 @@ export class Membership {
       throw new RyokanError('state', msg('cluster.alreadyMember')`This node is already part of a cluster`);
   }
 
-  /** Whether a member with this name has another identity: a machine that was installed anew. */
+  /**
+   * Returns whether a member with this name exists with a different CA, which indicates a reinstalled
+   * machine.
+   */
   hasOther(name: string, authority: string): boolean {
     const present = this.members && allMembers(this.members).get(name);
     return present !== undefined && present.authority !== authority;
@@ -428,7 +448,7 @@ export class Membership {
   }
 }
 
-/** Documents about the cluster itself. */
+/** Returns true for documents that describe the cluster itself. */
 const isOfCluster = (path: string): boolean =>
   /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-trust\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
     path,
@@ -438,7 +458,10 @@ const isOfCluster = (path: string): boolean =>
 const guestOfDocument = (path: string): number =>
   Number(/^(?:vmlist|firewall|nodes\/[^/]+\/(?:qemu-server|lxc))\/(\d+)(?:\.fw|\.conf)?$/.exec(path)?.[1]);
 
-/** Whether a node that leaves takes this document with it: not what is about the cluster, other nodes or their guests. */
+/**
+ * Returns whether a leaving node keeps this document. It drops documents about the cluster, other nodes and
+ * their guests.
+ */
 function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boolean {
   if (isOfCluster(path)) return false;
   const vmid = /^(?:vmlist\/|firewall\/)(\d+)(?:\.fw)?$/.exec(path)?.[1];
@@ -446,7 +469,10 @@ function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boo
   return !path.startsWith('nodes/') || path.startsWith(`nodes/${node}/`);
 }
 
-/** A node of an earlier version would not trust the new one. */
+/**
+ * Throws if any member lacks its own CA. Such a member runs an earlier version and would not trust the new
+ * node.
+ */
 function demandAuthorities(members: Members): void {
   const old = [...allMembers(members)].filter(([, { authority }]) => authority === undefined);
   if (old.length > 0) throw new RyokanError('unsupported', upgradeFirst(old.map(([name]) => name)));

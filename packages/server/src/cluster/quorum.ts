@@ -1,6 +1,6 @@
 /**
- * Does the cluster have a quorum? The daemon asks etcd once a second and leaves word in DATA/run while there is none, so that
- * a change of the configuration, in whatever process, is refused at once with the names of the missing nodes.
+ * Monitors the cluster's quorum. The daemon polls etcd every second and keeps a marker file in DATA/run while
+ * quorum is lost. Any process can then reject config changes immediately and name the missing nodes.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,26 +12,25 @@ import type { DataPaths } from '../host/paths.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { Membership } from './membership.ts';
 
-/** Milliseconds between two questions. */
 const every = 1000;
 /**
- * A new leader is elected, or a member starts again to trust a new node, within this time (ms): until then changes wait. Two
- * voting nodes have no quorum while one of them starts again.
+ * Grace period during which changes wait instead of failing. It covers a leader election, or a member
+ * restarting to trust a new node. A cluster with two voters has no quorum during such a restart.
  */
 const electionTime = 6000;
-/** What the daemon has written counts for this long (ms): it may have ended since. */
+/** An older marker file is ignored, because the daemon that wrote it may have exited. */
 const countsFor = 10_000;
 
 interface Loss {
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** Nodes that do not answer. */
+  /** Names of the unreachable nodes. */
   readonly missing: readonly string[];
 }
 
 const lossFile = (paths: DataPaths): string => join(paths.run, 'no-quorum');
 
-/** Why the configuration cannot be changed now; undefined when nothing is known against it. */
+/** Returns an error if quorum is known to be lost, or undefined otherwise. */
 export function quorumLoss(paths: DataPaths): RyokanError | undefined {
   const loss = readLoss(paths);
   if (!loss || Date.now() - loss.time > countsFor) return undefined;
@@ -58,7 +57,7 @@ function readLoss(paths: DataPaths): Loss | undefined {
 export interface QuorumWatchParts {
   readonly membership: Pick<Membership, 'members' | 'hasQuorum'>;
   readonly paths: DataPaths;
-  /** Names of the nodes that do not answer. */
+  /** Returns the names of the unreachable nodes. */
   readonly missing: () => readonly string[];
   readonly log: Logger;
 }
@@ -68,9 +67,9 @@ export class QuorumWatch {
   private closed = false;
   private lastGood = Date.now();
   private first: Promise<void> | undefined;
-  /** The last answer. */
+  /** Result of the last check. */
   private good = true;
-  /** Changes are refused. */
+  /** True while changes are being rejected. */
   private lost = false;
 
   constructor(private readonly parts: QuorumWatchParts) {}
@@ -86,18 +85,18 @@ export class QuorumWatch {
     this.forget();
   }
 
-  /** The last answer, without waiting for the first one. */
+  /** Result of the last check. Unlike `hasQuorum`, it does not wait for the first check. */
   get hadQuorum(): boolean {
     return this.good;
   }
 
-  /** A node on its own always has one. */
+  /** A standalone node always has quorum. */
   async hasQuorum(): Promise<boolean> {
     await this.first;
     return this.good;
   }
 
-  /** Waits for a quorum, at most so long (ms). */
+  /** Waits up to `timeoutMs` for quorum and returns whether it was reached. */
   async untilQuorum(patience: number): Promise<boolean> {
     const end = Date.now() + patience;
     while (!(await this.hasQuorum()) && !this.closed && Date.now() < end) await sleep(every / 2);

@@ -1,7 +1,8 @@
 /**
- * A backup that becomes the configuration of the whole cluster: `./ryokan restore-config --cluster` leaves a mark beside
- * config.db. The node that finds it at its start begins a new etcd with these documents and tells the other nodes, which drop
- * theirs and follow. A restore is a person's decision, so the newest one wins over any majority.
+ * Restores a backup as the config of the whole cluster. `./ryokan restore-config --cluster` leaves a marker
+ * file next to config.db. A node that finds the marker at startup creates a new etcd cluster from these
+ * documents and notifies the other nodes, which discard their data and follow. A restore is an
+ * administrator's decision, so the most recent restore overrides any majority.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { isForCluster, removeClusterMark } from '../config-store/backup-files.ts';
@@ -23,7 +24,10 @@ import { readNodeIdentity } from './pki/node-certificate.ts';
 import { Passes } from './rpc/forwarding-token.ts';
 import { askNode } from './rpc/node-request.ts';
 
-/** Before the store is opened: it must not follow the cluster as it is, which would undo the restore. */
+/**
+ * Detaches a restored store from the cluster. Must run before the store is opened, because replicating from
+ * the old cluster would undo the restore.
+ */
 export async function detachRestored(paths: DataPaths): Promise<void> {
   if (!isForCluster(paths)) return;
   const store = openSqliteStore(paths.configDb);
@@ -35,13 +39,13 @@ export async function detachRestored(paths: DataPaths): Promise<void> {
 }
 
 const path = '/cluster/config/follow';
-/** Milliseconds for an answer: the other node stops its etcd first. */
+/** The timeout is long because the other node stops its etcd before it responds. */
 const patience = 20_000;
 
 export class RestoredCluster {
-  /** Nodes that have followed. */
+  /** Nodes that have already switched to the restored config. */
   private readonly told = new Set<string>();
-  /** Node on which the configuration was restored, and when; this one follows with its next round. */
+  /** Source node and time of an announced restore. This node switches to it in the next reconciler run. */
   private news: { readonly node: string; readonly time: number } | undefined;
 
   constructor(
@@ -54,7 +58,7 @@ export class RestoredCluster {
     this.news = { node, time };
   }
 
-  /** Does what a restore asks of this node; false when there is nothing. */
+  /** Performs any pending restore step. Returns false if there is none. */
   async step(): Promise<boolean> {
     if (isForCluster(this.parts.paths)) await this.found();
     else if (this.news) await this.follow(this.news.node, this.news.time);
@@ -62,7 +66,7 @@ export class RestoredCluster {
     return true;
   }
 
-  /** The configuration that was restored on this node becomes that of the whole cluster. */
+  /** Creates a new etcd cluster from the config that was restored on this node. */
   private async found(): Promise<void> {
     const { store, paths, settings, log } = this.parts;
     const { node } = settings;
@@ -82,7 +86,7 @@ export class RestoredCluster {
     await removeClusterMark(paths);
   }
 
-  /** What this node had in etcd is void. */
+  /** Discards this node's etcd data and joins the restored cluster. */
   private async follow(node: string, time: number): Promise<void> {
     const { store, paths, log } = this.parts;
     const members = readMembers(store);
@@ -95,7 +99,7 @@ export class RestoredCluster {
     this.news = undefined;
   }
 
-  /** Tells the other nodes, each until it has followed. */
+  /** Notifies each node that has not yet switched to the restored config. */
   async tell({ restored, nodes }: Members): Promise<void> {
     const { store, paths, settings, log } = this.parts;
     if (restored?.node !== settings.node) return;

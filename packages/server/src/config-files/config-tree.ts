@@ -1,6 +1,7 @@
 /**
- * The configuration as the tree of files that people know from /etc/pve: documents by path, the links to this node's guests,
- * and who owns which VMID in `.vmlist`. A change is one transaction, with `vmlist/<vmid>` where a guest comes, goes or moves.
+ * Presents the config as the file tree known from /etc/pve: documents by path, symlinks to this node's
+ * guests, and VMID ownership in `.vmlist`. Each change is one transaction, which also updates `vmlist/<vmid>`
+ * when a guest is created, deleted or moved.
  */
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { secretPath, signingKeyPath } from '../access/auth/cluster-keys.ts';
@@ -15,9 +16,9 @@ export type Entry =
   | { readonly kind: 'folder' }
   | { readonly kind: 'link'; readonly target: string };
 
-/** Bytes; as etcd takes them. */
+/** Maximum file size in bytes, chosen to fit etcd's request limit. */
 export const longestFile = 512 * 1024;
-/** These describe the cluster itself and are changed by its own operations. */
+/** Read-only documents that describe the cluster itself. Only cluster operations may change them. */
 const fixed: ReadonlySet<string> = new Set([
   ...[membersPath, sharedAuthorityPath, sharedAuthorityKeyPath, signingKeyPath, secretPath],
 ]);
@@ -26,20 +27,20 @@ const refusals = '.refused';
 const vmlist = '.vmlist';
 
 export class ConfigTree {
-  /** Made by people and still empty. */
+  /** User-created directories that contain no documents yet. */
   private readonly emptyFolders = new Set<string>();
   private lastRefusal = '';
 
   constructor(
     private readonly store: ConfigStore,
     private readonly node: string,
-    /** Why no change is possible at present. */
+    /** Returns an error if writes are currently impossible. */
     private readonly refusal: () => RyokanError | undefined,
-    /** By path: texts that hold as long as nobody has stored another one. */
+    /** Default content by path, shown until a document is stored there. */
     private readonly defaults: Readonly<Record<string, string>> = {},
   ) {}
 
-  /** `path` without slashes at its ends; empty for the root. */
+  /** `path` has no leading or trailing slash and is empty for the root. */
   entry(path: string): Entry | undefined {
     const link = this.links()[path];
     if (link !== undefined) return { kind: 'link', target: link };
@@ -51,7 +52,7 @@ export class ConfigTree {
     return this.isFolder(path) ? { kind: 'folder' } : undefined;
   }
 
-  /** Names in a folder, in order. */
+  /** Returns the sorted names in a directory. */
   list(path: string): string[] {
     const prefix = path === '' ? '' : `${path}/`;
     const found = new Set<string>();
@@ -65,7 +66,7 @@ export class ConfigTree {
     return [...found].sort();
   }
 
-  /** Rejects when a change would be refused whatever it is. */
+  /** Throws if the path cannot be changed, regardless of the new content. */
   demandChangeable(path: string): void {
     const lost = this.refusal();
     if (lost) throw lost;
@@ -73,7 +74,7 @@ export class ConfigTree {
       throw new RyokanError('forbidden', `${path} is changed by the cluster itself`);
   }
 
-  /** Sets a document that was read as of `revision`, 0 for a new one. Returns its new revision. */
+  /** Writes a document that was read at `revision` (0 for a new document). Returns its new revision. */
   write(path: string, text: string, revision: number): Promise<number> {
     return this.change(path, () => {
       demandValid(path, text);
@@ -93,7 +94,9 @@ export class ConfigTree {
     }));
   }
 
-  /** `mv`: of a guest's document to the folder of another node, it gives the guest to that node. */
+  /**
+   * Implements `mv`. Moving a guest's config into another node's directory transfers the guest to that node.
+   */
   async rename(from: string, to: string): Promise<void> {
     this.demandChangeable(to);
     await this.change(from, () => {
@@ -102,7 +105,8 @@ export class ConfigTree {
       demandValid(to, doc.text);
       const [old, next] = [parseGuestPath(from), parseGuestPath(to)];
       const isGone = old && old.vmid !== next?.vmid;
-      // Editors replace a guest's document by another file, but one guest does not replace another.
+      // An editor may rename a temporary file over a guest's config, but one guest's config must not replace
+      // another's.
       const isNew = next && old?.vmid !== next.vmid && (old || !this.store.get(to));
       return {
         conditions: [
@@ -155,7 +159,10 @@ export class ConfigTree {
     }
   }
 
-  /** The VMID of a new guest must be free in the whole cluster. */
+  /**
+   * Returns the condition that a new guest's VMID is unused in the whole cluster. Throws if it is already
+   * taken.
+   */
   private claim(path: string): Condition {
     const vmid = parseGuestPath(path)?.vmid ?? 0;
     const owner = guestOwner(this.store, vmid);
@@ -168,7 +175,7 @@ export class ConfigTree {
     return { local: own, 'qemu-server': `${own}/qemu-server`, lxc: `${own}/lxc` };
   }
 
-  /** Folders that are there without a document in them. */
+  /** Returns the directories that exist even without any documents. */
   private folders(): string[] {
     const nodes = Object.keys(readMembers(this.store)?.nodes ?? { [this.node]: {} });
     const ofNode = (node: string) => ['qemu-server', 'lxc'].map((name) => `nodes/${node}/${name}`);
@@ -193,7 +200,10 @@ export class ConfigTree {
   }
 }
 
-/** Owners of guests are shown in `.vmlist`; the rest is what members of the cluster tell each other. */
+/**
+ * Hides internal documents. Guest ownership is shown in `.vmlist` instead, and the others coordinate cluster
+ * members.
+ */
 const isHidden = (path: string): boolean => /^(vmlist|cluster-trust|cluster-turn)(\/|$)/.test(path);
 
 function owner(path: string): Write {

@@ -58,7 +58,7 @@ test('a written file is stored when it is closed, or refused with the reason', a
     ['keyboard: de\n', undefined],
   ] as const) {
     const handle = await open(node, writeAndEmpty);
-    // Shells close a copy of the descriptor before they write.
+    // Shells close a duplicate of the descriptor before they write.
     await ask(Operation.flush, node, handle);
     expect(store.get('datacenter.cfg')?.text).toBe('keyboard: ja\n');
     await write(node, handle, text);
@@ -95,7 +95,7 @@ test('a new guest takes a free VMID only, and a removed one gives it back', asyn
   const other = 'nodes/two/qemu-server/200.conf';
   await tree.write(other, 'memory: 32\n', 0);
   await expect(tree.rename(guest, other)).rejects.toThrow("VMID 200 is in use on node 'two'");
-  // As editors do it.
+  // Save the way editors do, by renaming a temporary file.
   await tree.write('nodes/two/qemu-server/200.new', 'memory: 128\n', 0);
   await tree.rename('nodes/two/qemu-server/200.new', other);
   expect(store.get(other)?.text).toBe('memory: 128\n');

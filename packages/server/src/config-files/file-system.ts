@@ -1,6 +1,6 @@
 /**
- * Answers the kernel's requests for the tree of the configuration. What is written to an open file is kept here and stored as a
- * whole when it is closed, so that an editor learns from `close` whether the change was accepted.
+ * Handles FUSE requests for the config tree. Writes to an open file are buffered and stored as a whole on
+ * close, so the result of `close` tells an editor whether the change was accepted.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ConfigTree, type Entry, longestFile } from './config-tree.ts';
@@ -24,7 +24,7 @@ const link = 0o120000;
 const file = 0o100000;
 const root = 1;
 const truncates = 0o1000;
-/** Flags of open(2) that ask for writing. */
+/** Mask of the open(2) flags that request write access (O_WRONLY and O_RDWR). */
 const writes = 0o3;
 const setsSize = 1 << 3;
 
@@ -32,11 +32,14 @@ const setsSize = 1 << 3;
 interface Handle {
   readonly path: string;
   data: Buffer;
-  /** Of the document that was read; 0 for a new one. */
+  /** Revision of the document when it was read, or 0 for a new file. */
   revision: number;
-  /** `emptied`: nothing was written yet, so that what is to come may still be refused; stored with the last close. */
+  /**
+   * `emptied` means truncated but not yet written to. An empty file is stored only on the last close, because
+   * content that follows may still be rejected.
+   */
   state: 'as stored' | 'emptied' | 'written';
-  /** Made by this open; in the store only after it is closed. */
+  /** True if this open created the file. The file is not in the store until it is closed. */
   isNew: boolean;
 }
 
@@ -56,7 +59,7 @@ export class FileSystem {
 
   constructor(private readonly tree: ConfigTree) {}
 
-  /** The error's number and the body of the answer; undefined for what is not answered. */
+  /** Returns the errno and body of the response, or undefined for operations that take no response. */
   async serve(request: FuseRequest): Promise<{ error: number; body?: Buffer } | undefined> {
     const { operation } = request;
     if ([Operation.forget, Operation.batchForget, Operation.interrupt].some((one) => one === operation))
@@ -70,7 +73,7 @@ export class FileSystem {
 
   private async perform({ operation, node, body }: FuseRequest): Promise<Buffer> {
     const nothing = Buffer.alloc(0);
-    // The first request is about no file.
+    // The init request does not refer to a file.
     if (operation === Operation.init) return initAnswer();
     const path = this.paths.get(node);
     if (path === undefined) throw new FileError(errno.ENOENT);
@@ -222,7 +225,10 @@ export class FileSystem {
     return writeAnswer(text.length);
   }
 
-  /** Sizes count; owners, permissions and times are the same for all files and change without effect. */
+  /**
+   * Applies size changes only. Changes to owner, mode and timestamps are accepted but ignored, because those
+   * attributes are fixed.
+   */
   private async setAttributes(path: string, body: Buffer): Promise<Buffer> {
     if ((body.readUInt32LE(0) & setsSize) !== 0) {
       const size = Number(body.readBigUInt64LE(16));
@@ -238,7 +244,7 @@ export class FileSystem {
     return attributesAnswer(this.attributes(path));
   }
 
-  /** The last close of a file. What a flush has refused is dropped. */
+  /** Handles the last close of a file. Data that an earlier flush rejected is discarded. */
   private async release(body: Buffer): Promise<void> {
     const handle = this.handle(body);
     try {
@@ -271,7 +277,7 @@ const numbers: Readonly<Partial<Record<RyokanError['code'], number>>> = {
   exists: errno.EEXIST,
   conflict: errno.EBUSY,
   forbidden: errno.EACCES,
-  // Without a quorum the tree can only be read.
+  // The tree is read-only without quorum.
   unavailable: errno.EROFS,
   'no-space': errno.ENOSPC,
 };

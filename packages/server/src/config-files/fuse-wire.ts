@@ -1,6 +1,7 @@
 /**
- * The messages of the kernel's FUSE protocol (include/uapi/linux/fuse.h, version 7.31), as far as a small file system needs
- * them. All numbers have the byte order of the machine; Debian's 64-bit architectures are little-endian.
+ * Encodes and decodes the subset of the kernel's FUSE protocol (include/uapi/linux/fuse.h, version 7.31) that
+ * a small file system needs. FUSE uses host byte order, which is little-endian on Debian's 64-bit
+ * architectures.
  */
 
 export const Operation = {
@@ -32,7 +33,7 @@ export const Operation = {
   rename2: 45,
 } as const;
 
-/** Numbers of errors, as the kernel wants them. */
+/** Linux errno values. */
 export const errno = {
   ENOENT: 2,
   EIO: 5,
@@ -52,14 +53,14 @@ export const errno = {
 export interface FuseRequest {
   readonly operation: number;
   readonly id: bigint;
-  /** Number of the file or folder that it is about. */
+  /** Node ID of the file or directory that the request refers to. */
   readonly node: number;
   readonly body: Buffer;
 }
 
 const requestHead = 40;
 const answerHead = 16;
-/** Longest text that one request writes, in bytes. */
+/** Maximum payload of a write request, in bytes. */
 export const maxWrite = 128 * 1024;
 export const requestSize = maxWrite + 4096;
 
@@ -80,7 +81,10 @@ export function answer(id: bigint, error: number, body: Buffer = Buffer.alloc(0)
   return Buffer.concat([head, body]);
 }
 
-/** The answer to `init`: the kernel leaves it to us to empty a file that is opened for that. */
+/**
+ * Builds the response to `init`. Enables FUSE_ATOMIC_O_TRUNC, so the kernel passes O_TRUNC to `open` instead
+ * of truncating the file in a separate request.
+ */
 export function initAnswer(): Buffer {
   const atomicTruncate = 1 << 3;
   const bigWrites = 1 << 5;
@@ -99,7 +103,7 @@ export function initAnswer(): Buffer {
 export interface Attributes {
   readonly node: number;
   readonly size: number;
-  /** Type and permissions, as stat(2) has them. */
+  /** File type and permission bits, as in stat(2). */
   readonly mode: number;
   /** Milliseconds since the epoch. */
   readonly time: number;
@@ -118,7 +122,10 @@ function attributes({ node, size, mode, time }: Attributes): Buffer {
   return body;
 }
 
-/** Answers `lookup` and what makes a file. Times of 0: other nodes change the tree, so the kernel asks again each time. */
+/**
+ * Builds the response to `lookup`, `create` and `mkdir`. The cache timeouts are 0 because other nodes can
+ * change the tree at any time.
+ */
 export function entryAnswer(found: Attributes): Buffer {
   const head = Buffer.alloc(40);
   head.writeBigUInt64LE(BigInt(found.node), 0);
@@ -128,7 +135,9 @@ export function entryAnswer(found: Attributes): Buffer {
 export const attributesAnswer = (found: Attributes): Buffer =>
   Buffer.concat([Buffer.alloc(16), attributes(found)]);
 
-/** Answers `open`. Nothing is kept by the kernel, so that readers see what other nodes have written. */
+/**
+ * Builds the response to `open`. Direct I/O bypasses the page cache, so readers see writes from other nodes.
+ */
 export function openAnswer(handle: number): Buffer {
   const directIo = 1;
   const body = Buffer.alloc(16);
@@ -157,7 +166,9 @@ export interface FolderEntry {
   readonly mode: number;
 }
 
-/** As many entries from `offset` on as fit into `size` bytes. */
+/**
+ * Builds the response to `readdir` with as many entries as fit in `size` bytes, starting at index `offset`.
+ */
 export function folderAnswer(entries: readonly FolderEntry[], offset: number, size: number): Buffer {
   const pieces: Buffer[] = [];
   let length = 0;
@@ -177,6 +188,6 @@ export function folderAnswer(entries: readonly FolderEntry[], offset: number, si
   return Buffer.concat(pieces);
 }
 
-/** Texts that end with a zero byte, from `start` on. */
+/** Parses NUL-terminated strings, starting at byte offset `start`. */
 export const names = (body: Buffer, start: number): string[] =>
   body.subarray(start).toString('utf8').split('\0').slice(0, -1);

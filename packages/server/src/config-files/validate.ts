@@ -1,4 +1,7 @@
-/** What a document must be like before it is stored: as its readers want it. Documents that nothing reads may hold any text. */
+/**
+ * Validates a config document before it is stored, using the same parsers as its readers. Documents that have
+ * no reader may contain any text.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { userCfg } from '../access/access-documents.ts';
 import { parseUserConfig } from '../access/user-config.ts';
@@ -8,7 +11,7 @@ import { requireLxcConfig } from '../guests/lxc/config.ts';
 import { requireQemuConfig } from '../guests/qemu/config.ts';
 import { parseStorageConfig, storageConfigPath } from '../storage/storage-config.ts';
 
-/** Throws with what is wrong, and where. */
+/** Throws if the document is invalid. The error describes each problem and its location. */
 export function demandValid(path: string, text: string): void {
   const guest = parseGuestPath(path);
   if (guest) {

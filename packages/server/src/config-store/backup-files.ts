@@ -1,6 +1,7 @@
 /**
- * Backups of `config.db` as files: their names, what to advise when the store is missing or damaged, and putting one back. No
- * SQLite here: `./ryokan up` and `./ryokan restore-config` use this before a node runs.
+ * Manages the backup files of `config.db`: naming, restoring, and recovery advice when the store is missing
+ * or corrupt. This module must not use SQLite because `./ryokan up` and `./ryokan restore-config` call it
+ * before the node is running.
  */
 
 import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
@@ -13,9 +14,9 @@ import type { DataPaths } from '../host/paths.ts';
 
 export interface ConfigBackup {
   readonly path: string;
-  /** As in the file's name, UTC. */
+  /** Creation time from the file name, in UTC. */
   readonly time: Date;
-  /** `daily`, or `upgrade`: made by the first start of another version. */
+  /** Either `daily`, or `upgrade` for a backup taken on the first start of a different version. */
   readonly reason: string;
 }
 
@@ -24,7 +25,7 @@ const namePattern = /^config-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(\w+)\.db$/
 export const backupName = (time: Date, reason: string): string =>
   `config-${time.toISOString().replace(/[-:]|\.\d+/g, '')}-${reason}.db`;
 
-/** Newest first; none when there is no folder. */
+/** Lists the backups, newest first. Returns an empty list if the directory does not exist. */
 export function configBackups(folder: string): ConfigBackup[] {
   return listFolder(folder)
     .flatMap((name) => {
@@ -37,8 +38,9 @@ export function configBackups(folder: string): ConfigBackup[] {
 }
 
 /**
- * Throws when a node that has run before lacks its `config.db`, or has something else in its place. Opening it would make an
- * empty store: a new node without guests, users and passwords.
+ * Throws if `config.db` is not a SQLite file, or if it is missing or empty on a node that has run before.
+ * Opening a missing file would create an empty store, and the node would start without its guests, users and
+ * passwords.
  */
 export function demandConfigDb(paths: DataPaths): void {
   const size = statSync(paths.configDb, { throwIfNoEntry: false })?.size;
@@ -51,14 +53,19 @@ export function demandConfigDb(paths: DataPaths): void {
     throw lostConfig(paths, msg('config.isNotSqlite')`${paths.configDb} is damaged: not a SQLite database`);
 }
 
-/** Throws when the store has nothing in it, as `what` says, and its node is not a new one. */
+/**
+ * Throws if the node has run before. Called when the store has no content. `problem` describes the store's
+ * state for the error message.
+ */
 export function demandNew(paths: DataPaths, what: AnyText): void {
   const rest = otherState(paths);
   if (rest !== undefined)
     throw lostConfig(paths, msg('config.lostBut')`${paths.configDb} ${what}, but ${rest}`);
 }
 
-/** What shows that a node has run on this folder; undefined when nothing does. */
+/**
+ * Describes evidence that a node has already used this data directory, or returns undefined if there is none.
+ */
 function otherState(paths: DataPaths): AnyText | undefined {
   if (configBackups(paths.configBackups).length > 0) return msg('config.hasBackups')`there are backups of it`;
   if ((statSync(paths.nodeDb, { throwIfNoEntry: false })?.size ?? 0) > 0)
@@ -67,7 +74,7 @@ function otherState(paths: DataPaths): AnyText | undefined {
   return images.length > 0 ? msg('config.hasDisks')`there are disk images of guests` : undefined;
 }
 
-/** The error for a store that is lost, with the way back. */
+/** Builds the error for a missing or corrupt store, including recovery instructions. */
 export function lostConfig(paths: DataPaths, what: AnyText, cause?: unknown): RyokanError {
   const [newest] = configBackups(paths.configBackups);
   const advice = newest
@@ -90,8 +97,8 @@ export function lostConfig(paths: DataPaths, what: AnyText, cause?: unknown): Ry
 export const timeText = (time: Date): string => `${time.toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 
 /**
- * Puts a backup in place of `config.db`. What was there stays beside it; returns its new path, undefined when there was none. Only
- * while no node runs.
+ * Replaces `config.db` with a backup. The old file is renamed, and its new path is returned (undefined if
+ * there was no old file). The node must be stopped.
  */
 export async function restoreConfig(paths: DataPaths, backup: string): Promise<string | undefined> {
   if (!isSqliteFile(backup))
@@ -100,7 +107,7 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
   await copyFile(backup, fresh);
   const aside = `${paths.configDb}.replaced-${backupName(new Date(), 'x').slice(7, 23)}`;
   let replaced: string | undefined;
-  // The write-ahead log first: with the wrong database it would be played back into it.
+  // Move the write-ahead log first. SQLite would otherwise replay it into the restored database.
   for (const ending of ['-wal', '-shm', '']) {
     if (!statSync(`${paths.configDb}${ending}`, { throwIfNoEntry: false })) continue;
     await rename(`${paths.configDb}${ending}`, `${aside}${ending}`);
@@ -113,7 +120,10 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
 
 const clusterMark = (paths: DataPaths): string => join(paths.root, 'restored-cluster');
 
-/** The restored backup is to be the configuration of the whole cluster: cluster/restored-cluster.ts does that at the next start. */
+/**
+ * Marks the restored backup as the config for the whole cluster. cluster/restored-cluster.ts applies it on
+ * the next start.
+ */
 export const markForCluster = (paths: DataPaths): Promise<void> => writeFileAtomic(clusterMark(paths), '');
 export const isForCluster = (paths: DataPaths): boolean => existsSync(clusterMark(paths));
 export const removeClusterMark = (paths: DataPaths): Promise<void> => rm(clusterMark(paths), { force: true });

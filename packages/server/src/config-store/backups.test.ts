@@ -42,7 +42,7 @@ async function stored(): Promise<string | undefined> {
   return text;
 }
 
-/** A node has run here: its task index is written after the store. */
+/** Simulates a node that has run before by writing the task index, which is created after the store. */
 const hasRun = () => writeFileSync(paths.nodeDb, 'x');
 
 describe('a configuration store that is lost', () => {

@@ -1,4 +1,4 @@
-/** Makes the backups of `config.db`: once a day, and before another version of Ryokan opens it for the first time. */
+/** Backs up `config.db` once a day and before a different version of Ryokan first opens it. */
 
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -11,15 +11,15 @@ import type { DataPaths } from '../host/paths.ts';
 import { openSqlite, sqliteCode } from '../host/sqlite.ts';
 import { backupName, configBackups, demandConfigDb, demandNew, lostConfig } from './backup-files.ts';
 
-/** Backups that are kept of each reason. */
+/** Number of backups to keep for each reason. */
 const kept: Readonly<Record<string, number>> = { daily: 14, upgrade: 6 };
 const day = 24 * 3600 * 1000;
-/** Between two looks whether a daily backup is due (ms). */
+/** Interval for checking whether a daily backup is due. */
 const lookEvery = 3600 * 1000;
 
 /**
- * Looks at the store before the daemon opens it: throws with advice when it is lost or damaged, and backs it up when another version
- * than `build` has opened it last.
+ * Checks the store before the daemon opens it. Throws with recovery advice if it is missing or corrupt. Takes
+ * a backup if it was last opened by a version other than `build`.
  */
 export async function prepareConfigDb(paths: DataPaths, build: string, log: Logger): Promise<void> {
   demandConfigDb(paths);
@@ -32,12 +32,12 @@ export async function prepareConfigDb(paths: DataPaths, build: string, log: Logg
     if (!isNew) await backUp(paths, 'upgrade');
     await writeFileAtomic(mark, build, { mode: 0o600 });
   } catch (err) {
-    // On a full disk people must still be able to get in.
+    // Start anyway, so that users can still log in when the disk is full.
     log.error({ err }, 'the configuration could not be backed up before the upgrade');
   }
 }
 
-/** Reads the whole file: damage inside it would otherwise show when somebody needs the damaged part. */
+/** Checks the whole file. Corruption would otherwise go unnoticed until the affected data is read. */
 function checkWhole(paths: DataPaths): void {
   let verdict: string | undefined;
   let tables = 0;
@@ -50,7 +50,7 @@ function checkWhole(paths: DataPaths): void {
       database.close();
     }
   } catch (error) {
-    // A lock or a missing right is no damage.
+    // Lock and permission errors do not indicate corruption.
     if (!isDamage(error)) throw error;
     throw lostConfig(paths, msg('config.databaseIsDamaged')`${paths.configDb} is damaged`, error);
   }
@@ -59,7 +59,7 @@ function checkWhole(paths: DataPaths): void {
       paths,
       msg('config.damagedBecause')`${paths.configDb} is damaged (${verdict?.replace(/\s+/g, ' ') ?? ''})`,
     );
-  // Copied without its write-ahead log, for one.
+  // This happens, for example, if the file was copied without its write-ahead log.
   if (tables === 0) demandNew(paths, 'has no content');
 }
 
@@ -68,7 +68,7 @@ const isDamage = (error: unknown): boolean => {
   return code.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB';
 };
 
-/** Makes a backup each day on which the node runs. Returns the function that ends it. */
+/** Takes a backup once a day while the node runs. Returns a function that stops the timer. */
 export function backUpDaily(paths: DataPaths, log: Logger): () => void {
   const look = async () => {
     const newest = configBackups(paths.configBackups)[0];
@@ -82,7 +82,9 @@ export function backUpDaily(paths: DataPaths, log: Logger): () => void {
   return () => clearInterval(timer);
 }
 
-/** Copies the store as of one moment, while others read and write it, and removes the oldest backups of that reason. */
+/**
+ * Takes a consistent backup while the store is in use, and prunes the oldest backups with the same reason.
+ */
 export async function backUp(paths: DataPaths, reason: string): Promise<string> {
   const folder = paths.configBackups;
   await ensureDir(folder, { mode: 0o700 });

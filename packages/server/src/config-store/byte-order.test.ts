@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
 import { afterPrefix, compareBytes } from './byte-order.ts';
 
-/** Texts at the edges of UTF-8's and UTF-16's lengths, alone and together. */
+/**
+ * Characters at the boundaries of the UTF-8 and UTF-16 encoding lengths. They are tested alone and in pairs.
+ */
 const edges = [
   '',
   '\u0001',

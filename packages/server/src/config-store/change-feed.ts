@@ -1,13 +1,11 @@
-/**
- * Watches of a store's process: who wants to hear of changes under which prefix, and the delivery.
- */
+/** Delivers config store changes to the watchers in this process, filtered by path prefix. */
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { Change } from './store.ts';
 
 interface Watch {
   readonly prefix: string;
   readonly onChange: (changes: readonly Change[]) => void;
-  /** Transactions up to this one were published before the watch began. */
+  /** Number of the last transaction published before the watch was registered. */
   readonly after: number;
 }
 
@@ -21,7 +19,7 @@ export class ChangeFeed {
     return this.#watches.size > 0;
   }
 
-  /** Adds a watch for what is published from now on; returns the function that ends it. */
+  /** Registers a watch for future changes. Returns a function that cancels it. */
   watch(prefix: string, onChange: (changes: readonly Change[]) => void): () => void {
     const watch: Watch = { prefix, onChange, after: this.#published };
     this.#watches.add(watch);
@@ -31,8 +29,8 @@ export class ChangeFeed {
   }
 
   /**
-   * Delivers transactions, oldest first, before it returns. Called from inside a callback it only queues them, and they
-   * are delivered right after those that are being delivered: everybody sees the same order.
+   * Delivers transactions synchronously, oldest first. A reentrant call from a callback only queues its
+   * transactions, which are delivered after the current ones. All watchers therefore see the same order.
    */
   publish(transactions: readonly (readonly Change[])[]): void {
     for (const changes of transactions) this.#queue.push({ number: ++this.#published, changes });
@@ -43,14 +41,14 @@ export class ChangeFeed {
     this.#delivering = false;
   }
 
-  /** Ends all watches. */
+  /** Cancels all watches. */
   clear(): void {
     this.#watches.clear();
   }
 
   #deliver(number: number, changes: readonly Change[]): void {
     for (const watch of [...this.#watches]) {
-      // An earlier callback may have ended this watch.
+      // An earlier callback may have canceled this watch.
       if (watch.after >= number || !this.#watches.has(watch)) continue;
       const seen = changes.filter((change) => change.path.startsWith(watch.prefix));
       if (seen.length > 0) callBack(watch, seen);
@@ -58,7 +56,7 @@ export class ChangeFeed {
   }
 }
 
-/** A callback that throws is a programming error: it is recorded, and the other watches go on. */
+/** A callback that throws is a bug. The error is recorded, and delivery to the other watches continues. */
 function callBack(watch: Watch, changes: readonly Change[]): void {
   try {
     watch.onChange(changes);

@@ -1,6 +1,6 @@
 /**
- * The configuration store of a node, alone or in a cluster. Reads go to `config.db` either way; what changes with a
- * cluster is where commits go, also for processes that have had the store open since before.
+ * The config store of a standalone or clustered node. Reads always come from `config.db`. In a cluster,
+ * commits go to etcd, even in processes that opened the store before the node joined.
  */
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -18,11 +18,11 @@ import type { Change, CommitOptions, Condition, ConfigStore, Doc, HistoryEntry, 
 import { checkTransaction, closedError, defaultHistoryLimit } from './transaction.ts';
 
 export interface ConfigStoreOptions extends Pick<EtcdOptions, 'timeout' | 'limits'> {
-  /** This process brings the cluster's changes into the copy: the daemon. */
+  /** Whether this process replicates the cluster's changes into the local replica. Set in the daemon. */
   readonly follows?: boolean;
-  /** The certificate with which this node reaches etcd. */
+  /** Returns this node's TLS credentials for etcd. */
   readonly tls?: () => EtcdTls | undefined;
-  /** Why no change is possible at present; see cluster/quorum.ts. */
+  /** Returns an error if writes are currently known to be impossible. See cluster/quorum.ts. */
   readonly refusal?: () => RyokanError | undefined;
 }
 
@@ -42,21 +42,21 @@ export class NodeStore implements ConfigStore {
     this.follow();
   }
 
-  /** Brings the cluster's changes into the copy from now on, if that is this process's part. */
+  /** Starts replicating the cluster's changes if this process is the follower. */
   follow(): void {
     if (!this.#options.follows || !this.isClustered) return;
     if (this.removed === undefined) this.#cluster().follower.begin();
     else void this.#etcd?.store.close();
   }
 
-  /** When the cluster has removed this node, in seconds since the epoch. */
+  /** When this node was removed from the cluster, in seconds since the epoch. */
   get removed(): number | undefined {
     return this.#copy.replica.connection()?.removed;
   }
 
   /**
-   * The cluster has removed this node, or is about to: the copy stays as it is, and nothing can be changed until the node
-   * goes on alone or joins again. `false` takes it back.
+   * Marks this node as removed, or about to be removed, from the cluster. Replication stops, and writes are
+   * rejected until the node becomes standalone or joins again. Pass `false` to clear the mark.
    */
   async setRemoved(removed: boolean): Promise<void> {
     const connection = this.#copy.replica.connection();
@@ -73,12 +73,12 @@ export class NodeStore implements ConfigStore {
     return this.#copy.replica.state() !== undefined;
   }
 
-  /** Members of etcd that this node asks, the nearest first. */
+  /** The etcd endpoints that this node uses, nearest first. */
   get endpoints(): readonly string[] {
     return this.#copy.replica.connection()?.endpoints ?? [];
   }
 
-  /** Another text whenever the members or their certificates have changed. */
+  /** A string that changes whenever the etcd members or their certificates change. */
   get connection(): string {
     return JSON.stringify(this.#copy.replica.connection());
   }
@@ -108,7 +108,7 @@ export class NodeStore implements ConfigStore {
     }
   }
 
-  /** Nobody waits for a quorum that is known to be missing, and hears which nodes are. */
+  /** Fails fast if quorum is known to be lost, with an error that names the missing nodes. */
   async #commitToCluster(
     conditions: readonly Condition[],
     writes: readonly Write[],
@@ -132,12 +132,13 @@ export class NodeStore implements ConfigStore {
   async history(path: string, limit = defaultHistoryLimit): Promise<HistoryEntry[]> {
     const own = await this.#copy.history(path, limit);
     if (!this.isClustered || this.#options.refusal?.()) return own;
-    // This node's copy has what was before the cluster, and the cluster what was before this node joined.
+    // Merge both sources. Only the local replica has history from before the cluster, and only etcd has
+    // history from before this node joined.
     const all = new Map(own.map((entry) => [entry.revision, entry]));
     const shared = await this.#cluster()
       .history(path, limit)
       .catch((error: unknown) => {
-        // Reading goes on without a quorum.
+        // Reads must keep working without quorum.
         if (error instanceof RyokanError && error.code === 'unavailable' && !this.#closed) return [];
         throw error;
       });
@@ -152,8 +153,8 @@ export class NodeStore implements ConfigStore {
   }
 
   /**
-   * Makes this node's documents those of a new cluster, in an etcd that has none yet. Commits of all processes wait
-   * meanwhile, and go to etcd from then on.
+   * Creates a new cluster by uploading this node's documents to an empty etcd. Commits from all processes
+   * block during the upload and go to etcd afterward.
    */
   async found(connection: Connection): Promise<void> {
     await this.#copy.exclusively(() => this.#copy.replica.freeze(true));
@@ -166,7 +167,7 @@ export class NodeStore implements ConfigStore {
       const rings = new HistoryRings(`${connection.prefix}/history/`);
       const generation = generationText(randomBytes(12).toString('base64url'), base);
       await uploadDocuments(client, connection.prefix, rings, documents, time);
-      // Last, since its presence says that all the others are there.
+      // Write the generation key last, because its presence signals that the upload is complete.
       const put = {
         key: generationKey(connection.prefix),
         value: Buffer.from(generation).toString('base64'),
@@ -179,7 +180,7 @@ export class NodeStore implements ConfigStore {
     }
   }
 
-  /** Whether this node's copy has all that the cluster has; what is missing then comes within moments. */
+  /** Returns whether the local replica has everything that is in etcd. If not, a reload is triggered. */
   async verify(): Promise<boolean> {
     return !this.isClustered || this.#cluster().follower.verify();
   }
@@ -193,7 +194,7 @@ export class NodeStore implements ConfigStore {
     await this.#cluster().catchUp();
   }
 
-  /** Replaces this node's documents by those of a cluster. */
+  /** Replaces this node's documents with those of a cluster. */
   async join(connection: Connection): Promise<void> {
     const { timeout = 10_000, tls } = this.#options;
     const client = new EtcdClient(connection.endpoints, tls?.());
@@ -208,13 +209,13 @@ export class NodeStore implements ConfigStore {
     if (this.#options.follows) follower.begin();
   }
 
-  /** Other members answer from now on, for all processes of the node. */
+  /** Switches all processes on this node to the given etcd connection. */
   async connect(connection: Connection): Promise<void> {
     if (JSON.stringify(this.#copy.replica.connection()) === JSON.stringify(connection)) return;
     await this.#copy.exclusively(() => this.#copy.replica.connect(connection));
   }
 
-  /** The node goes on alone, with the documents that it has and `keeps` wants. */
+  /** Makes the node standalone, keeping the local documents for which `keeps` returns true. */
   async leave(keeps: (path: string) => boolean = () => true): Promise<void> {
     await this.#copy.exclusively(() => this.#copy.replica.detach(keeps));
     this.#copy.announce();

@@ -1,13 +1,13 @@
 /**
- * Trying a change without making it: work done in a rehearsal sees its own writes to the configuration store, and nobody
- * else ever does. What it would do beside the store it only tells, see `rehearsed`.
+ * Dry runs on the config store. Code in a dry run sees its own writes, but they are never visible to other
+ * code. Side effects outside the store are only reported. See `skipInDryRun`.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Change, CommitOptions, Condition, ConfigStore, Doc, HistoryEntry, Write } from './store.ts';
 import { ConflictError } from './store.ts';
 import { checkTransaction } from './transaction.ts';
 
-/** A document as a rehearsal left it; null: not there. */
+/** A document before and after a dry run. null means that it does not exist. */
 export interface DocumentChange {
   readonly path: string;
   readonly before: string | null;
@@ -16,11 +16,11 @@ export interface DocumentChange {
 
 export interface Rehearsed {
   readonly changes: readonly DocumentChange[];
-  /** What would be done beside the store, a sentence each. */
+  /** Skipped side effects outside the store, one sentence each. */
   readonly effects: readonly string[];
 }
 
-/** Revisions of rehearsed documents: none that a store gives. */
+/** Staged documents get revisions far above any that a real store assigns. */
 const firstRevision = 2 ** 52;
 
 class Stage {
@@ -61,10 +61,10 @@ class Stage {
 }
 
 const stages = new AsyncLocalStorage<Stage>();
-/** The engines below the handles that can be rehearsed on. */
+/** Maps each dry-run-capable handle to its underlying store. */
 const engines = new WeakMap<ConfigStore, ConfigStore>();
 
-/** A handle of `engine` on which changes can be rehearsed; outside of rehearsals it is the engine. */
+/** Wraps `engine` so that it supports dry runs. Outside a dry run, all calls pass through. */
 export function rehearsable(engine: ConfigStore): ConfigStore {
   const handle: ConfigStore = {
     get(path: string): Doc | undefined {
@@ -88,8 +88,8 @@ export function rehearsable(engine: ConfigStore): ConfigStore {
 }
 
 /**
- * Runs `work` as a rehearsal on `store`, a handle made by `rehearsable`. Rejects with what `work` throws. Work that goes
- * on after its promise has settled stays a rehearsal for ever.
+ * Runs `work` as a dry run on `store`, which must come from `withDryRunSupport`. Rejects if `work` throws.
+ * Async work that outlives the promise stays in dry-run mode permanently.
  */
 export async function rehearse(store: ConfigStore, work: () => Promise<unknown>): Promise<Rehearsed> {
   const engine = engines.get(store);
@@ -100,8 +100,8 @@ export async function rehearse(store: ConfigStore, work: () => Promise<unknown>)
 }
 
 /**
- * In a rehearsal: notes what would be done, and true, so that the caller leaves it. False otherwise. Everything that acts
- * beside the store and that a rehearsal can come to asks this first.
+ * In a dry run, records `effect` and returns true so that the caller skips it. Returns false otherwise. All
+ * code that has side effects outside the store and is reachable from a dry run must call this first.
  */
 export function rehearsed(effect: string): boolean {
   const stage = stages.getStore();
@@ -109,10 +109,13 @@ export function rehearsed(effect: string): boolean {
   return stage !== undefined;
 }
 
-/** Is this work rehearsed? For readers that keep what they have read: what stands in a stage is nobody else's. */
+/**
+ * Returns whether the current code runs in a dry run. Caches use this to avoid leaking staged documents to
+ * other callers.
+ */
 export const isRehearsal = (): boolean => stages.getStore() !== undefined;
 
-/** The seat belt of what must never happen in a rehearsal, because it has no way back. */
+/** Throws in a dry run. This is a safety check for irreversible operations. */
 export function demandReal(what: string): void {
   if (stages.getStore()) throw new Error(`a rehearsal came to ${what}`);
 }

@@ -1,16 +1,17 @@
-/** How the processes of this node reach the cluster's etcd, as `config.db` keeps it for all of them. */
+/** Builds the etcd connection settings that all processes on this node share through `config.db`. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { clusterFiles } from '../cluster/pki/cluster-certificates.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { Connection } from './sqlite/replica.ts';
 
-/** Starts all keys in etcd. */
+/** Common prefix of all config keys in etcd. */
 export const prefix = '/ryokan';
 
 /**
- * A process keeps its connection for as long as this stays the same. So it names the certificates too: a node that has left and joined
- * again finds the same members, which do not accept what it showed before.
+ * Processes reuse their connection as long as these settings are unchanged, so the settings include a digest
+ * of the certificates. A node that leaves and rejoins has the same endpoints, but they no longer accept its
+ * old certificate.
  */
 export function ownConnection(paths: DataPaths, endpoints: readonly string[]): Connection {
   const { ca, cert } = clusterFiles(paths);

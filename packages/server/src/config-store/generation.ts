@@ -1,4 +1,7 @@
-/** The revisions of a cluster (config-store/sqlite/replica.ts), when a node joins whose own are further on. */
+/**
+ * Raises the cluster's revision base (config-store/sqlite/replica.ts) when a joining node has higher
+ * revisions of its own.
+ */
 import type { EtcdClient } from './etcd/client.ts';
 import { generationKey } from './etcd/follower.ts';
 import {
@@ -12,8 +15,8 @@ import {
 import { baseOf, withBase } from './sqlite/replica.ts';
 
 /**
- * Makes the revision of every document larger than `own`, the last one of the node that joins: its processes would take what is
- * older for known. All copies are made anew then.
+ * Raises all document revisions above `own`, the joining node's last revision. Its processes would otherwise
+ * treat lower revisions as already seen. Raising the base makes all replicas reload.
  */
 export async function raiseRevisions(
   client: EtcdClient,

@@ -1,6 +1,6 @@
 /**
- * The configuration store without an engine: for tests, and as the plainest statement of what the others do.
- * Handles that `share` the documents stand for processes.
+ * In-memory config store, used in tests and as the reference implementation. Multiple handles can share the
+ * same documents to simulate separate processes.
  */
 import { ChangeFeed } from './change-feed.ts';
 import { SortedDocs } from './sorted-docs.ts';
@@ -16,10 +16,10 @@ import {
 } from './store.ts';
 import { checkTransaction, closedError, defaultHistoryLimit, keptChanges } from './transaction.ts';
 
-/** What all handles see. */
+/** State shared by all handles. */
 interface Shared {
   readonly docs: SortedDocs;
-  /** By path, oldest first. */
+  /** History of each path, oldest first. */
   readonly history: Map<string, HistoryEntry[]>;
   readonly feeds: Set<ChangeFeed>;
   revision: number;
@@ -30,7 +30,7 @@ export class MemoryStore implements ConfigStore {
   readonly #feed = new ChangeFeed();
   #closed = false;
 
-  /** `sharing`: another handle, whose documents this one shows as well. */
+  /** Pass another handle as `sharing` to share its documents. */
   constructor(sharing?: MemoryStore) {
     this.#shared = sharing
       ? sharing.#shared

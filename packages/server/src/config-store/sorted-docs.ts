@@ -1,6 +1,4 @@
-/**
- * Documents in memory, found by path and listed by prefix.
- */
+/** In-memory document map that supports lookup by path and listing by prefix. */
 import { compareBytes } from './byte-order.ts';
 import type { Doc } from './store.ts';
 
@@ -26,7 +24,7 @@ export class SortedDocs {
     if (this.#docs.delete(path)) this.#paths.splice(this.#position(path), 1);
   }
 
-  /** Those whose path starts with `prefix`, in byte order. */
+  /** Returns the documents whose path starts with `prefix`, in byte order. */
   list(prefix: string): Doc[] {
     const found: Doc[] = [];
     for (let i = this.#position(prefix); i < this.#paths.length; i++) {
@@ -38,7 +36,7 @@ export class SortedDocs {
     return found;
   }
 
-  /** Index of the first path that is not before `path`. */
+  /** Returns the index of the first path that is greater than or equal to `path` (binary search). */
   #position(path: string): number {
     let low = 0;
     let high = this.#paths.length;

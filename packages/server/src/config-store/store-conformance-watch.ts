@@ -1,11 +1,9 @@
-/**
- * The part of store-conformance.ts about watches.
- */
+/** The watch tests of store-conformance.ts. */
 import { expect, test, vi } from 'vitest';
 import type { Change, ConfigStore } from './store.ts';
 import { type Ground, put } from './store-conformance.ts';
 
-/** What a watch was called with: one entry a call. */
+/** Starts a watch and records the changes passed to each callback. */
 function record(
   store: ConfigStore,
   prefix: string,
@@ -17,7 +15,7 @@ function record(
   return { calls, texts, end };
 }
 
-/** Waits until a change that another handle made has arrived. */
+/** Waits for a change made through another handle to become visible. */
 function arrived(check: () => void): Promise<void> {
   return vi.waitFor(check, { timeout: 5000, interval: 2 });
 }

@@ -1,24 +1,24 @@
 /**
- * What every store engine must do; each engine's test file calls `storeConformance`. The checks on watches are in
- * store-conformance-watch.ts.
+ * Conformance tests for all store engines. Each engine's test file calls `storeConformance`. The watch tests
+ * are in store-conformance-watch.ts.
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type ConfigStore, ConflictError, update } from './store.ts';
 import { watchConformance } from './store-conformance-watch.ts';
 
-/** A store on empty ground, made for one check. */
+/** An empty store created for a single test. */
 export interface FreshStore {
   readonly store: ConfigStore;
   /** Opens another handle on the same documents, as another process would. */
   readonly second?: () => Promise<ConfigStore>;
-  /** Called after `store` and what `second` opened were closed. */
+  /** Called after `store` and all handles opened by `second` have been closed. */
   readonly dispose: () => Promise<void>;
 }
 
-/** What a check works on. */
+/** The store handles available to a test. */
 export interface Ground {
   readonly store: () => ConfigStore;
-  /** A second handle; closed after the check. */
+  /** Opens a second handle, which is closed after the test. */
   readonly second: () => Promise<ConfigStore>;
 }
 
@@ -55,7 +55,7 @@ export function storeConformance(name: string, openFresh: () => Promise<FreshSto
   });
 }
 
-/** One document written without conditions. */
+/** Writes one document unconditionally. */
 export function put(store: ConfigStore, path: string, text: string | null): Promise<number> {
   return store.commit([], [{ path, text }]);
 }

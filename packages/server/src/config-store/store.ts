@@ -1,28 +1,36 @@
 /**
- * The configuration store: text documents by path (`nodes/pve1/qemu-server/100.conf`, `storage.cfg`) with
- * compare-and-set transactions, watches and history. SQLite on one node, etcd in a cluster, memory in tests;
- * store-conformance.ts holds what all of them must do.
+ * The config store holds text documents by path (`nodes/pve1/qemu-server/100.conf`, `storage.cfg`) and
+ * provides compare-and-set transactions, watches and history. It is backed by SQLite on a standalone node,
+ * etcd in a cluster and memory in tests. store-conformance.ts tests the behavior that all engines must share.
  *
- * Reads are synchronous and local (a copy of the last known state); only writes wait for the engine.
+ * Reads are synchronous and come from a local copy of the last known state. Only writes wait for the engine.
  */
 
 import { KeyedQueue } from '../util/keyed-queue.ts';
 
-/** One document as of one revision. */
+/** A document at a specific revision. */
 export interface Doc {
   readonly path: string;
   readonly text: string;
-  /** Store revision of the last change to this document; grows with every transaction, never reused. */
+  /**
+   * Store revision of the last change to this document. Revisions increase with every transaction and are
+   * never reused.
+   */
   readonly revision: number;
 }
 
-/** What a transaction may rest on: the document has this revision, or with 0 does not exist. */
+/**
+ * A transaction precondition that the document has this revision. Revision 0 means that it must not exist.
+ */
 export interface Condition {
   readonly path: string;
   readonly revision: number;
 }
 
-/** Sets a document's text, or removes it with null. Removing what is not there is no error. */
+/**
+ * Sets a document's text, or deletes the document if `text` is null. Deleting a nonexistent document is not
+ * an error.
+ */
 export interface Write {
   readonly path: string;
   readonly text: string | null;
@@ -30,37 +38,40 @@ export interface Write {
 
 export interface Change {
   readonly path: string;
-  /** The document after the change; undefined when it was removed. */
+  /** The document after the change, or undefined if it was deleted. */
   readonly doc: Doc | undefined;
   readonly revision: number;
 }
 
-/** An earlier state of a document. */
+/** A past version of a document. */
 export interface HistoryEntry {
   readonly revision: number;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** Its author, as given to `commit`. */
+  /** The author that was passed to `commit`. */
   readonly author: string;
-  /** Null: the document was removed in this revision. */
+  /** Null if the document was deleted in this revision. */
   readonly text: string | null;
 }
 
 export interface CommitOptions {
-  /** Kept in the history: a user id, or the part of the system that wrote. */
+  /** The user ID or subsystem name to record in the history. */
   readonly author?: string;
 }
 
 export interface ConfigStore {
   get(path: string): Doc | undefined;
-  /** All documents whose path starts with `prefix`, ordered by path (byte order). */
+  /** Returns all documents whose path starts with `prefix`, sorted by path in byte order. */
   list(prefix: string): Doc[];
   /**
-   * Writes all or nothing. Resolves to the new revision once the change is durable, and from then on this process reads
-   * it. Rejects with ConflictError when a condition does not hold, with RyokanError 'unavailable' when the engine
-   * cannot be reached or has no quorum, 'no-space' when the disk is full, 'parameter' when the engine cannot store it:
-   * a path twice, NUL characters, too large. A transaction that changes nothing (only conditions, only removals of what
-   * is not there) leaves no trace and resolves to the present revision.
+   * Applies all writes atomically. Resolves to the new revision once the change is durable and visible to
+   * this process. A transaction that changes nothing (only conditions, or only deletions of nonexistent
+   * documents) is not recorded and resolves to the current revision.
+   *
+   * Rejects with ConflictError if a condition fails, or with RyokanError:
+   * - 'unavailable' if the engine is unreachable or has no quorum.
+   * - 'no-space' if the disk is full.
+   * - 'parameter' if the transaction writes a path twice, contains NUL characters or is too large.
    */
   commit(
     conditions: readonly Condition[],
@@ -68,18 +79,21 @@ export interface ConfigStore {
     options?: CommitOptions,
   ): Promise<number>;
   /**
-   * Calls back for each change under `prefix` made after this call by any process, in order of revision, once each.
-   * Several documents of one transaction arrive in one call. This process's own changes arrive before their `commit`
-   * resolves. Only after a long break (connection lost, process stopped) may a document's changes be merged into the
-   * last one. Returns the function that ends the watch.
+   * Calls `onChange` for changes that any process makes under `prefix` after this call. Each change is
+   * delivered once, in revision order, with one call per transaction. This process's own changes are
+   * delivered before their `commit` resolves. After a long interruption (lost connection, stopped process), a
+   * document's changes may be coalesced into the last one. Returns a function that cancels the watch.
    */
   watch(prefix: string, onChange: (changes: readonly Change[]) => void): () => void;
-  /** Newest first, at most `limit` (default 20). Kept for at least the last 100 changes of a document. */
+  /**
+   * Returns up to `limit` versions (default 20), newest first. At least the last 100 changes of each document
+   * are retained.
+   */
   history(path: string, limit?: number): Promise<HistoryEntry[]>;
   close(): Promise<void>;
 }
 
-/** A condition did not hold: somebody else changed the document in between. */
+/** Thrown when a condition fails because the document was changed concurrently. */
 export class ConflictError extends Error {
   readonly path: string;
   constructor(path: string) {
@@ -89,13 +103,14 @@ export class ConflictError extends Error {
   }
 }
 
-/** Updates under way, by store and path. */
+/** Queues of in-progress updates, per store and path. */
 const updates = new WeakMap<ConfigStore, KeyedQueue>();
 
 /**
- * Reads, changes and writes one document, again from the start when somebody else was faster (at most 20 times).
- * Updates of one document through the same handle wait for each other, so they take none of these tries from each
- * other. `edit` gets the present text (undefined when there is none) and returns the new one, or null to remove it.
+ * Performs a read-modify-write on one document, retrying on conflict for up to 20 attempts. Updates of the
+ * same document through the same handle are serialized, so they do not use up each other's attempts. `edit`
+ * receives the current text (undefined if the document does not exist) and returns the new text, or null to
+ * delete the document.
  */
 export function update(
   store: ConfigStore,

@@ -1,17 +1,14 @@
-/**
- * What every store engine checks about a transaction before it touches anything.
- */
+/** Transaction validation shared by all store engines. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Condition, Write } from './store.ts';
 
-/** How many changes of a document the engines keep. */
+/** Number of history entries that the engines keep per document. */
 export const keptChanges = 100;
 
-/** Default of `history`'s limit. */
 export const defaultHistoryLimit = 20;
 
-/** Throws RyokanError 'parameter' when a transaction could not be stored, or not without doubt about its meaning. */
+/** Throws RyokanError 'parameter' if the transaction is ambiguous or cannot be stored. */
 export function checkTransaction(conditions: readonly Condition[], writes: readonly Write[]): void {
   const expected = new Map<string, number>();
   for (const { path, revision } of conditions) {
@@ -42,12 +39,15 @@ function checkPath(path: string): void {
     throw new RyokanError('parameter', `${JSON.stringify(path)} cannot be the path of a document`);
 }
 
-/** Texts are kept as UTF-8, which has no half surrogate pairs; NUL ends texts in C libraries on the way. */
+/**
+ * Text is stored as UTF-8, which cannot represent lone surrogates. NUL would truncate strings in the
+ * underlying C libraries.
+ */
 function isStorable(text: string): boolean {
   return !text.includes('\0') && !/\p{Surrogate}/u.test(text);
 }
 
-/** Answer to any use of a store after its `close`. */
+/** Returns the error for using a store after `close`. */
 export function closedError(): RyokanError {
   return new RyokanError('unavailable', msg('config.closed')`The configuration store is closed`);
 }

@@ -25,7 +25,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** A client that has shown its token; `ended` resolves with the end of the console. */
+/** Connects a client and sends its token. `ended` resolves when the console closes. */
 async function opened(target: ConsoleTarget): Promise<{ client: Socket; ended: Promise<void> }> {
   let end = () => {};
   const ended = new Promise<void>((resolve) => {

@@ -1,6 +1,7 @@
 /**
- * Open consoles. Opening one gives a port number (a name, nothing listens on it) and a ticket; the WebSocket that
- * shows both is joined to the console's target by a token on the relay socket.
+ * Tracks console sessions. Creating a session returns a ticket and a port number (only an identifier, nothing
+ * listens on it). A WebSocket that presents both receives a token, which connects it to the console's target
+ * through the relay socket.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -16,11 +17,14 @@ import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { SpiceTickets } from './spice-tickets.ts';
 
 export interface ConsoleTarget {
-  /** Opens the far end for a session; called once a connection. */
+  /** Opens the backend stream for a session. Called once per connection. */
   readonly open: (session: ConsoleSession) => Duplex | Promise<Duplex>;
-  /** Speaks the terminal protocol (termproxy) instead of raw bytes. */
+  /** True if the client uses the terminal protocol (termproxy) instead of raw bytes. */
   readonly terminal: boolean;
-  /** Name of a far end that serves one client, such as a serial port: who comes later takes it over. */
+  /**
+   * Identifies a backend that serves only one client, such as a serial port. A new client takes over from the
+   * previous one.
+   */
   readonly exclusive?: string;
 }
 
@@ -32,13 +36,16 @@ export interface ConsoleSession {
   readonly ticket: string;
   readonly target: ConsoleTarget;
   readonly onEnd: () => void;
-  /** Its owner: the caller that requested it, then the one that opened it. May that caller still have it? */
+  /**
+   * Returns whether the owner may still use the console. The owner is initially the caller that requested the
+   * console, and later the caller that connected to it.
+   */
   mayStay: () => boolean;
-  /** The relay connection that is joined to it. */
+  /** The relay connection attached to this session. */
   socket?: Socket;
 }
 
-/** What the owner of a console must still be allowed to do. */
+/** The subset of `Call` needed to recheck the console owner's session and permissions. */
 export type ConsoleCaller = Pick<Call, 'user' | 'isStillValid' | 'can'>;
 
 const stay = (call: ConsoleCaller, path: string) => () =>
@@ -46,7 +53,7 @@ const stay = (call: ConsoleCaller, path: string) => () =>
 
 const firstPort = 5900;
 const lastPort = 5999;
-/** A console that nobody connects to is closed after this time (ms). */
+/** Time in ms after which a console is closed if no client has connected. */
 const unusedTimeout = 40_000;
 
 export class ConsoleSessions {
@@ -60,7 +67,7 @@ export class ConsoleSessions {
 
   constructor(private readonly access: AccessControl) {}
 
-  /** Listens on the relay socket, which the gateway's user may open. */
+  /** Listens on the relay socket and makes it accessible to the gateway user. */
   async listen(path: string): Promise<void> {
     rmSync(path, { force: true });
     this.server = createServer((socket) => this.accept(socket));
@@ -83,7 +90,10 @@ export class ConsoleSessions {
     return session;
   }
 
-  /** Checks ticket and port; returns a token that the relay socket takes once, within a few seconds. */
+  /**
+   * Validates the ticket and port. Returns a single-use token for the relay socket that expires after a few
+   * seconds.
+   */
   admit(call: ConsoleCaller, path: string, port: number, ticket: string): string {
     const { user } = call;
     const entry = this.sessions.get(port);
@@ -106,7 +116,10 @@ export class ConsoleSessions {
     return this.tokenFor(entry.session);
   }
 
-  /** A token that leads to `target`, for a connection by which `caller` looks at it. Throws 'forbidden' when that is over. */
+  /**
+   * Returns a relay token that connects `caller` to `target`. Throws 'forbidden' if the caller's session has
+   * ended or the console permission was revoked.
+   */
   tunnel(caller: ConsoleCaller, path: string, target: ConsoleTarget): string {
     const mayStay = stay(caller, path);
     if (!mayStay())
@@ -118,7 +131,10 @@ export class ConsoleSessions {
     return this.tokenFor({ port: 0, user, path, ticket: '', target, onEnd: () => {}, mayStay });
   }
 
-  /** A token that leads to a socket of a tunnel between clusters: its own ticket has said that `caller` may have it. */
+  /**
+   * Returns a relay token for a socket of a cross-cluster tunnel. No permission is checked here, because the
+   * tunnel's own ticket has already authorized the caller.
+   */
   tunnelBetween({ user, isStillValid }: ConsoleCaller, target: ConsoleTarget): string {
     const session = { port: 0, user, path: '', ticket: '', target, onEnd: () => {}, mayStay: isStillValid };
     return this.tokenFor(session);
@@ -133,7 +149,7 @@ export class ConsoleSessions {
     return token;
   }
 
-  /** Ends a console, whatever state it is in. */
+  /** Closes a console, regardless of its state. */
   end(session: ConsoleSession): void {
     const waiting = this.sessions.get(session.port);
     if (waiting?.session === session) {
@@ -144,7 +160,10 @@ export class ConsoleSessions {
     session.socket?.destroy();
   }
 
-  /** Ends the consoles of sessions that have ended, of users without the right any more; after a change of either. */
+  /**
+   * Closes consoles whose owner is no longer logged in or has lost the permission. Call this after sessions
+   * or permissions change.
+   */
   checkLogins(): void {
     const waiting = [...this.sessions.values()].map(({ session }) => session);
     for (const session of [...waiting, ...this.open]) if (!session.mayStay()) this.end(session);
@@ -153,7 +172,10 @@ export class ConsoleSessions {
     }
   }
 
-  /** The one who had the far end until now is told so: waiting silently for each other would look like a hang. */
+  /**
+   * Gives this session an exclusive backend, and notifies and disconnects the previous client. Waiting
+   * silently for the backend would look like a hang.
+   */
   private takeOver(session: ConsoleSession): void {
     const { exclusive } = session.target;
     if (exclusive === undefined) return;
@@ -186,7 +208,7 @@ export class ConsoleSessions {
     entry?.session.onEnd();
   }
 
-  /** First line of a relay connection: the token. Everything after it belongs to the console. */
+  /** Reads the token from the first line of a relay connection. All later bytes are console data. */
   private accept(socket: Socket): void {
     socket.on('error', () => socket.destroy());
     let head: Buffer = Buffer.alloc(0);
@@ -230,7 +252,7 @@ export class ConsoleSessions {
       socket.destroy();
       return session.onEnd();
     }
-    // The client may have left, or the far end be gone, before anybody listened for that.
+    // Either side may have closed before the listeners below are attached.
     if (socket.destroyed || far.destroyed) {
       socket.destroy();
       far.destroy();
@@ -248,7 +270,10 @@ export class ConsoleSessions {
   }
 }
 
-/** A target behind a Unix socket; one that speaks the terminal protocol is a serial port. */
+/**
+ * Returns a target that connects to a Unix socket. A terminal target is a serial port and is therefore
+ * exclusive.
+ */
 export function unixTarget(path: string, terminal: boolean): ConsoleTarget {
   return { terminal, open: () => connect(path), ...(terminal ? { exclusive: path } : {}) };
 }

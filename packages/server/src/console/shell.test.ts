@@ -5,7 +5,7 @@ import { openTerminal } from './shell.ts';
 test('a terminal whose program has ended takes sizes and input without an exception', async () => {
   const terminal = await openTerminal('/bin/true', []);
   terminal.resume();
-  // Before the end is noticed as well as after it: the descriptor is closed in between.
+  // Keep trying both before and after the exit is detected, because the file descriptor is closed in between.
   const end = performance.now() + 300;
   while (performance.now() < end) {
     terminal.resize(120, 40);

@@ -1,22 +1,28 @@
-/** Login shells of the node and consoles of containers, on a pseudo terminal each. */
+/** Runs node login shells and container consoles, each on its own pseudoterminal. */
 import { Duplex } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import type { ConsoleTarget } from './sessions.ts';
 import type { Resizable } from './term-protocol.ts';
 
-/** `login` asks for user and password, except for root@pam, who has shown to be root already. */
+/**
+ * Returns a target that runs `login`. It prompts for a user and password, except for root@pam, who is already
+ * authenticated as root.
+ */
 export function shellTarget(user: string): ConsoleTarget {
   return programTarget('/bin/login', user === 'root@pam' ? ['-f', 'root'] : []);
 }
 
-/** A program of the node on a pseudo terminal of its own. */
+/** Returns a target that runs a host program on its own pseudoterminal. */
 export function programTarget(program: string, args: readonly string[]): ConsoleTarget {
   return { terminal: true, open: () => openTerminal(program, args) };
 }
 
-/** A program on a pseudo terminal. What comes after its end has no effect: its descriptor is closed, or belongs to another file. */
+/**
+ * Runs a program on a pseudoterminal. Writes and resizes are ignored after the program exits, because its
+ * file descriptor is closed and may have been reused.
+ */
 export async function openTerminal(program: string, args: readonly string[]): Promise<Duplex & Resizable> {
-  // Loaded when the first shell is opened: the native module need not be in memory before.
+  // Load the native module lazily, so that it uses no memory until the first shell is opened.
   const { spawn } = await import('@lydell/node-pty');
   const pty = spawn(program, [...args], {
     name: 'xterm-256color',
@@ -31,7 +37,10 @@ export async function openTerminal(program: string, args: readonly string[]): Pr
     encoding: null,
   });
   let ended = false;
-  /** The end may not have been noticed yet. */
+  /**
+   * Runs `act` unless the program has exited. Catches errors, because the exit may not have been detected
+   * yet.
+   */
   const whileOpen = (act: () => void): void => {
     if (ended) return;
     try {
@@ -40,7 +49,7 @@ export async function openTerminal(program: string, args: readonly string[]): Pr
       ended = true;
     }
   };
-  // A character may be cut at the end of a chunk.
+  // A multibyte character may be split across chunks.
   const decoder = new StringDecoder('utf8');
   const stream = new Duplex({
     read() {

@@ -1,17 +1,20 @@
 /**
- * What a SPICE viewer asks the proxy for in place of a host name:
+ * Tickets that a SPICE viewer sends to the proxy in place of a host name:
  *
- *     pvespiceproxy:<seconds, 8 hex digits>:<vmid>:<node>:<port>::<40 hex digits by chance>
+ * pvespiceproxy:<seconds, 8 hex digits>:<vmid>:<node>:<port>::<40 random hex digits>
  *
- * A viewer opens a connection for each of screen, keys, sound and so on, so a ticket can be used again while it lasts;
- * the password is another matter. Kept in memory with the caller that requested it, whose rights and session the connections need.
+ * A viewer opens a separate connection for each channel (display, input, sound and so on), so a ticket can be
+ * reused until it expires. The SPICE password is checked separately. Tickets are kept in memory with the
+ * requesting caller, whose session and permissions the connections depend on.
  */
 import { randomBytes } from 'node:crypto';
 import type { ConsoleCaller } from './sessions.ts';
 
-/** The port that viewers are told: a name only, as the proxy knows from the ticket where to go. */
+/**
+ * Port reported to viewers. It is only a placeholder, because the proxy determines the destination from the
+ * ticket.
+ */
 export const spicePort = 61000;
-/** Milliseconds. */
 const life = 30_000;
 
 export interface SpiceTicket {
@@ -33,7 +36,10 @@ export class SpiceTickets {
     return ticket.toLowerCase();
   }
 
-  /** Undefined for one that is not from here or has ended. Viewers may write a host name as they like. */
+  /**
+   * Returns undefined for an unknown or expired ticket. The lookup ignores case, because viewers treat the
+   * ticket as a host name.
+   */
   find(ticket: string): SpiceTicket | undefined {
     const found = this.tickets.get(ticket.toLowerCase());
     return found && found.end > this.now() ? found : undefined;

@@ -1,6 +1,7 @@
 /**
- * The terminal protocol of the public API: the client sends `user:ticket\n` and gets `OK`; then `0:<bytes>:<data>` is
- * input, `1:<columns>:<rows>:` a new size, `2` keeps the connection alive. Output comes raw.
+ * Terminal protocol of the public API. The client sends `user:ticket` and a newline, and receives `OK`. After
+ * that, `0:<bytes>:<data>` sends input, `1:<columns>:<rows>:` resizes the terminal and `2` is a keepalive.
+ * Output is sent as raw bytes.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -8,14 +9,16 @@ import type { Duplex } from 'node:stream';
 import { guarded } from '../host/unexpected-errors.ts';
 import type { ConsoleSession } from './sessions.ts';
 
-/** A far end that can be resized, such as a pseudo terminal. */
+/** A backend that can be resized, such as a pseudoterminal. */
 export interface Resizable {
   resize(columns: number, rows: number): void;
 }
 
 const maxInput = 128 * 1024;
 
-/** Joins a relay connection to the session's target; resolves when either side has ended. */
+/**
+ * Authenticates a relay connection and connects it to the session's target. Resolves when either side closes.
+ */
 export async function joinTerminal(socket: Socket, session: ConsoleSession): Promise<void> {
   const parser = new TerminalParser();
   if (!(await authenticated(socket, session, parser))) {
@@ -27,7 +30,10 @@ export async function joinTerminal(socket: Socket, session: ConsoleSession): Pro
   await relayTerminal(socket, far, parser);
 }
 
-/** Passes input and sizes that the client sends to `far`, and its output back; resolves when either side has ended. */
+/**
+ * Forwards the client's input and resize messages to `backend`, and the backend's output to the client.
+ * Resolves when either side closes.
+ */
 export async function relayTerminal(
   client: Duplex,
   far: Duplex & Partial<Resizable>,
@@ -35,7 +41,7 @@ export async function relayTerminal(
 ): Promise<void> {
   parser.onData = (data) => {
     if (far.write(data)) return;
-    // A guest that does not read: what is typed or pasted meanwhile waits at its sender.
+    // The guest is not reading, so apply backpressure to the client.
     client.pause();
     far.once('drain', () => client.resume());
   };
@@ -47,7 +53,7 @@ export async function relayTerminal(
       client.destroy();
       resolve();
     };
-    // Opening the far end takes a while, and nobody listened meanwhile.
+    // Either side may have closed while the backend was being opened, before any listeners were attached.
     if (client.destroyed || far.destroyed) return end();
     far.on('error', end);
     far.on('close', end);
@@ -88,7 +94,7 @@ export class TerminalParser {
   onData: (data: Buffer) => void = () => {};
   onResize: (columns: number, rows: number) => void = () => {};
 
-  /** False when the peer does not keep to the protocol. */
+  /** Parses a chunk. Returns false on a protocol violation. */
   push(chunk: Buffer): boolean {
     this.rest = this.rest.length > 0 ? Buffer.concat([this.rest, chunk]) : chunk;
     for (;;) {
@@ -101,7 +107,10 @@ export class TerminalParser {
     }
   }
 
-  /** `0:<bytes>:<data>`; bytes taken, 0 when it is not complete yet, -1 when malformed. */
+  /**
+   * Parses `0:<bytes>:<data>`. Returns the number of bytes consumed, 0 if the message is incomplete, or -1 if
+   * it is malformed.
+   */
   private input(): number {
     const head = /^0:(\d{1,6}):/.exec(this.rest.toString('latin1', 0, 10));
     if (!head) return this.rest.length < 10 ? 0 : -1;

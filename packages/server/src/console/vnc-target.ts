@@ -1,6 +1,6 @@
 /**
- * Consoles of containers for clients that speak VNC: a process in a sandbox (vnc-console.ts) draws what a terminal shows.
- * It sees the bytes of the client and of the terminal and nothing else; the terminal itself stays with the daemon.
+ * Container consoles for VNC clients. A sandboxed process (vnc-console.ts) renders the terminal. That process
+ * has access only to the client and terminal byte streams, while the daemon owns the terminal itself.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -21,13 +21,13 @@ import { fontPath } from './screen/font.ts';
 import type { ConsoleTarget } from './sessions.ts';
 import { relayTerminal, TerminalParser } from './term-protocol.ts';
 
-/** The bundle stands beside that of the daemon. */
+/** The renderer bundle is in the same directory as the daemon bundle. */
 const script = fileURLToPath(new URL('./vnc-console.js', import.meta.url));
 
-/** Characters of a process's complaints that are logged. */
+/** Maximum number of characters of the renderer's stderr to log. */
 const keptWords = 2000;
 
-/** Throws 'unsupported' when the font is not installed. */
+/** Throws 'unsupported' if the console font is not installed. */
 export function demandConsoleFont(): void {
   if (existsSync(fontPath)) return;
   throw new RyokanError(
@@ -38,7 +38,7 @@ export function demandConsoleFont(): void {
   );
 }
 
-/** `terminal` as a VNC server, whose password is the session's ticket. */
+/** Exposes `terminal` as a VNC server. The VNC password is the session's ticket. */
 export function vncTarget(
   terminal: ConsoleTarget,
   look: Omit<ConsoleSettings, 'password'>,
@@ -60,7 +60,10 @@ export function vncTarget(
   };
 }
 
-/** Both streams end with the process, and the process with either of them. */
+/**
+ * Starts the renderer process. Both streams close when the process exits, and the process exits when either
+ * stream closes.
+ */
 async function startDrawing(log: Logger): Promise<{ client: Duplex; link: Duplex }> {
   const read = { '/program/node': process.execPath, '/program/console.mjs': script };
   const { program, args } = await sandboxed({ read }, '/program/node', [
@@ -82,7 +85,9 @@ async function startDrawing(log: Logger): Promise<{ client: Duplex; link: Duplex
   return { client, link };
 }
 
-/** Pipes that Node.js makes for a child go both ways. */
+/**
+ * Returns a child's pipe as a stream. The pipes that Node.js creates for a child process are bidirectional.
+ */
 function streamOf(child: ChildProcess, descriptor: number): Duplex {
   const stream = child.stdio[descriptor];
   if (!(stream instanceof Duplex)) throw new Error(`a console's process has no descriptor ${descriptor}`);

@@ -5,7 +5,7 @@ import { HandlerTable } from '../api/handler-table.ts';
 import type { Services } from '../guests/core/services.ts';
 import { sharedHandlers } from './composition.ts';
 
-/** Whatever is asked of it while handlers are registered. */
+/** A stub that tolerates any property access or call during handler registration. */
 const anything: object = new Proxy(() => anything, { get: () => anything });
 
 it('gives workers a handler for each task', () => {

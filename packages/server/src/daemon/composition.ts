@@ -1,4 +1,4 @@
-/** Builds the services and the handler table, the same way for the daemon and for a worker. */
+/** Builds the services and handler table shared by the daemon and its workers. */
 import { join } from 'node:path';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { createAccessService } from '../access/access-service.ts';
@@ -74,16 +74,16 @@ export interface TaskParts {
 
 export interface CoreOptions {
   readonly dataDir: string;
-  /** Name in the log: daemon or worker. */
+  /** Process name in the log, either daemon or worker. */
   readonly role: string;
-  /** Owner of locks taken by this process. */
+  /** Returns the owner ID for locks taken by this process. */
   readonly lockOwner: () => string;
   /** Writes a line to the log of the task that this process runs. */
   readonly tellTask?: (line: AnyText) => void;
-  /** Runs before anything reads the store: the daemon makes users and keys here. */
+  /** Runs before anything reads the store. The daemon creates the initial users and keys here. */
   readonly prepare?: (store: ConfigStore, paths: DataPaths) => Promise<unknown>;
   readonly tasks: (parts: TaskParts) => Tasks;
-  /** Keeps the list of sessions: one process of a node does. */
+  /** Whether this process maintains the session list. Only one process per node does. */
   readonly listsSessions?: true;
 }
 
@@ -148,7 +148,10 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   return { services, table, undos, db };
 }
 
-/** Handlers that daemon and workers have; those of the daemon alone: api/handlers/index.ts. */
+/**
+ * Registers the handlers shared by the daemon and workers. See api/handlers/index.ts for daemon-only
+ * handlers.
+ */
 export function sharedHandlers(table: HandlerTable, services: Services): void {
   clusterTaskHandlers(table, services);
   accessHandlers(table, services);

@@ -1,4 +1,4 @@
-/** Starts the process that shows the configuration as files (bin/config-files.ts), and again should it end. */
+/** Starts the process that exposes the config as files (bin/config-files.ts) and restarts it if it exits. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -11,15 +11,14 @@ import { recordUnexpected } from '../host/unexpected-errors.ts';
 export interface ConfigFilesOptions {
   readonly program: string;
   readonly data: string;
-  /** Where the tree appears; undefined: nowhere. */
+  /** Mount point, or undefined to disable the file view. */
   readonly folder: string | undefined;
   readonly log: Logger;
 }
 
-/** Pause before it is started again (ms). */
 const restartDelay = 5000;
 
-/** Returns what ends it. */
+/** Returns a function that stops the process. */
 export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptions): () => void {
   if (folder === undefined) return () => {};
   let child: ChildProcess | undefined;
@@ -30,7 +29,7 @@ export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptio
     if (isOver) return;
     if (obstacle !== undefined)
       return log.warn({ folder, reason: obstacle }, 'the configuration is not shown as files');
-    // The end of its standard input tells it that this process has gone.
+    // The child detects that the daemon has exited when its stdin closes.
     child = spawn(process.execPath, ['--max-semi-space-size=2', program, data, folder], {
       stdio: ['pipe', 'ignore', 'pipe'],
       cwd: '/',
@@ -52,7 +51,10 @@ export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptio
   };
 }
 
-/** Why the folder cannot be used. What an earlier process has left there is unmounted: nobody answers for it. */
+/**
+ * Prepares the mount point and returns the reason if it is unusable. Unmounts any stale mount left by an
+ * earlier process.
+ */
 async function makeReady(folder: string): Promise<string | undefined> {
   if (!existsSync('/dev/fuse')) return 'this machine has no /dev/fuse';
   const left = (await readMounts()).filter(({ point, source }) => point === folder && source === 'ryokan');

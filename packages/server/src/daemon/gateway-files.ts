@@ -1,24 +1,25 @@
 /**
- * What the gateway reads from disk, put where its user can reach it: a checkout below somebody's home folder (mode 0700
- * on Debian) or built under a strict umask is closed to it.
+ * Copies the gateway's files to a location that the gateway user can read. That user cannot access a checkout
+ * inside a home directory (mode 0700 on Debian) or one built with a strict umask.
  */
 import { chmod, copyFile, mkdir, readdir, rm } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 
 export interface GatewayFiles {
-  /** The program for Node.js. */
+  /** Path of the script that Node.js runs. */
   readonly program: string;
-  /** Folder with the built Web UI; empty when that was not built. */
+  /** Directory of the built Web UI. It is empty if the UI was not built. */
   readonly webRoot: string;
 }
 
 /**
- * Copies `dist/gateway.js` and `dist/web/` to `folder`, in place of what an earlier start left there. Everybody may read
- * the copies and only root may change them, whatever the umask. They also stay as they are when the checkout is built
- * anew below a running node, so that a gateway that is started again still speaks its daemon's language.
+ * Copies `dist/gateway.js` and `dist/web/` to `folder`, replacing any earlier copies. The copies are
+ * world-readable and writable only by root, regardless of the umask. Rebuilding the checkout while the node
+ * is running does not affect them, so a restarted gateway stays compatible with its daemon.
  */
 export async function placeGatewayFiles(dist: string, folder: string): Promise<GatewayFiles> {
-  // The name says that it is an ES module: the package.json which says so for dist/ is not here.
+  // The .mjs extension marks the file as an ES module, because the package.json that does this for dist/ is
+  // not copied.
   const placed = { program: join(folder, 'gateway.mjs'), webRoot: join(folder, 'web') };
   await rm(folder, { recursive: true, force: true });
   await makeFolder(folder);

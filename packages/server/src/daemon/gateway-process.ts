@@ -1,4 +1,4 @@
-/** Starts the gateway without rights, and again should it crash. */
+/** Starts the gateway as an unprivileged process and restarts it if it crashes. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -20,21 +20,21 @@ export interface GatewayOptions {
   readonly paths: DataPaths;
   readonly certificate: NodeCertificate;
   readonly files: GatewayFiles;
-  /** What holds at present; asked at each start. */
+  /** Returns the current dynamic settings. Called on every gateway start. */
   readonly change: () => GatewayChange;
-  /** Removes what a crashed gateway has left. */
+  /** Cleans up after a crashed gateway. */
   readonly cleanUp: () => Promise<void>;
   readonly log: Logger;
 }
 
 export interface GatewayProcess {
   readonly url: string;
-  /** Tells the gateway what holds now. */
+  /** Sends the current dynamic settings to the gateway. */
   update(): void;
   stop(): Promise<void>;
 }
 
-/** Pause before a crashed gateway is started again (ms). */
+/** Delay before a crashed gateway is restarted, in ms. */
 const restartDelay = 500;
 
 export async function startGateway(options: GatewayOptions): Promise<GatewayProcess> {
@@ -72,7 +72,10 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayProc
   };
 }
 
-/** Its own user and group, no others, no capabilities, and no way to any by a setuid program. */
+/**
+ * Returns setpriv arguments that switch to the given user and group, drop supplementary groups and
+ * capabilities, and prevent privilege gain through setuid programs.
+ */
 const withoutRights = ({ uid, gid }: { readonly uid: number; readonly gid: number }): string[] => [
   ...['--reuid', String(uid), '--regid', String(gid), '--clear-groups'],
   ...['--inh-caps=-all', '--bounding-set=-all', '--no-new-privs'],
@@ -132,7 +135,7 @@ function readWord(line: string): GatewayWord {
   }
 }
 
-/** The error as it was in the gateway, with the stack from there. */
+/** Reconstructs an error reported by the gateway, including its original stack trace. */
 function gatewayError({ message, stack }: NonNullable<GatewayWord['unexpected']>): Error {
   return Object.assign(new Error(message), { stack: stack ?? message });
 }

@@ -1,4 +1,4 @@
-/** What the daemon knows of the node at every moment: guests, their processes, measurements, the rows of lists. */
+/** The daemon's live view of the node, covering guests, their processes, metrics and the resource table. */
 import { availableParallelism } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -19,7 +19,7 @@ import { Sampler, sampleSeconds } from '../metrics/sampler.ts';
 import type { EventHub } from '../status/events.ts';
 import { ResourceTable } from '../status/resources.ts';
 
-/** What asks guests or runs commands happens every ten seconds. */
+/** Work that queries guests or runs commands is done only every ten seconds. */
 const samplesPerRound = 10 / sampleSeconds;
 
 export interface LiveState {
@@ -29,12 +29,15 @@ export interface LiveState {
   readonly sampler: Sampler;
   readonly resources: ResourceTable;
   readonly balancer: Balancer;
-  /** Finds running guests and begins to measure. */
+  /** Discovers running guests and starts collecting metrics. */
   open(): Promise<void>;
   close(): void;
 }
 
-/** The parts know of each other: a change of a guest changes its row, a row shows measurements of the guest. */
+/**
+ * Creates the components and wires them together. They depend on each other, because a guest change updates
+ * its resource row and that row shows the guest's metrics.
+ */
 export function createLiveState(services: Services, events: EventHub): LiveState {
   const { settings, store, log } = services;
   const cpuCount = availableParallelism();
@@ -85,7 +88,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     },
     (vmid) => resources.updateGuest(vmid),
   );
-  // QEMU itself needs memory beside that of its guest, which is no use of the guest's.
+  // Cap resident memory at the guest's maximum, so that QEMU's own overhead does not count as guest usage.
   const sampler = new Sampler(
     all,
     cpuCount,
@@ -117,7 +120,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
         if (events.active) void addresses.round();
         void refreshStorages();
       };
-      // Out of file descriptors, for one: the next round may work again.
+      // Errors such as running out of file descriptors may be transient, so keep sampling.
       sampler.start(onSample, (error) => log.warn({ err: error }, 'measuring failed'));
     },
     close() {
@@ -129,7 +132,10 @@ export function createLiveState(services: Services, events: EventHub): LiveState
   };
 }
 
-/** Does not wait for an agent that others use: the next round asks again. */
+/**
+ * Queries the guest agent for its network interfaces. Gives up quickly if the agent is busy, because the next
+ * poll retries.
+ */
 function agentInterfaces(
   services: Services,
   monitor: QemuMonitor,
@@ -151,7 +157,8 @@ function storageRefresher(
 ): () => Promise<void> {
   let running = false;
   return async () => {
-    // A hanging network storage must not pile up questions.
+    // Skip this refresh if the last one is still running, so that queries do not pile up on a hung network
+    // storage.
     if (running) return;
     running = true;
     try {

@@ -1,4 +1,4 @@
-/** Builds a running node out of its parts, in the order in which they need each other, and takes it down again. */
+/** Starts the components of a node in dependency order and stops them on shutdown. */
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
@@ -262,7 +262,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   };
 }
 
-/** Tells one build of Ryokan from another. */
+/** Returns a string that identifies this build of Ryokan. */
 const buildName = (): string =>
   `${apiVersion.product} ${readTextIfPresent(join(here, '.server-stamp')) ?? ''}`.trim();
 
@@ -286,7 +286,7 @@ async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core
   return { core, tasks };
 }
 
-/** A login at one node of a cluster is good at all of them. */
+/** Shares the ticket keys across the cluster, so that a login on one node is valid on all nodes. */
 function shareTicketKeys({ store, paths }: DaemonServices): void {
   const share = () =>
     shareKeys(store, paths).catch((error: unknown) => recordUnexpected(error, 'the keys of tickets'));
@@ -294,7 +294,7 @@ function shareTicketKeys({ store, paths }: DaemonServices): void {
   void share();
 }
 
-/** What goes on after its call was answered ends with the caller's session, user or token. */
+/** Closes event streams and consoles when the session, user or token that opened them is revoked. */
 function endWithLogins({ store, events, consoles }: DaemonServices): void {
   watchLogins(store, () => {
     events.checkLogins();
@@ -329,10 +329,10 @@ function createTaskManager(parts: TaskParts, dataDir: string, events: EventHub):
   });
 }
 
-/** Finds what has gone on while there was no daemon, and takes back what was broken off. */
+/** Reconciles state after a daemon restart and rolls back interrupted tasks. */
 async function recover(services: DaemonServices, live: LiveState, cluster: UndoCluster): Promise<void> {
   const { store, settings, tasks, log } = services;
-  // Before guests that have ended in the meantime run their hook scripts.
+  // This must happen before hook scripts run for guests that exited while the daemon was down.
   await recordExistingUses(services).catch((error: unknown) =>
     log.error(
       { err: error },
@@ -361,7 +361,7 @@ async function recover(services: DaemonServices, live: LiveState, cluster: UndoC
   );
 }
 
-/** Removes what a gateway that was killed has received in part. Files that a task still works on are its own. */
+/** Removes partial uploads left behind by a killed gateway. Skips files that a task is still using. */
 async function sweepSpool({ db }: Core, spool: string): Promise<void> {
   const inUse = new Set(db.undosNamed(stagedFileUndo).map((args) => args.path));
   for (const name of await readdir(spool)) {
@@ -370,7 +370,7 @@ async function sweepSpool({ db }: Core, spool: string): Promise<void> {
   }
 }
 
-/** Removes what other killed processes have left. */
+/** Removes files that other killed processes left in the data directory. */
 async function sweepDataFolder({ db }: Core, { paths, log }: DaemonServices): Promise<void> {
   const running = db.running().map(({ starttime }) => starttime * 1000);
   const gone = await sweepLeftovers({
@@ -384,7 +384,7 @@ async function sweepDataFolder({ db }: Core, { paths, log }: DaemonServices): Pr
   if (gone.length > 0) log.info({ gone }, 'removed leftovers of killed processes');
 }
 
-/** The sockets by which the command line and the gateway come in. */
+/** Starts listening on the sockets for the CLI and the gateway. */
 async function openDoors(
   core: Core,
   services: DaemonServices,
@@ -408,13 +408,13 @@ async function openDoors(
   return [...servers, consoles];
 }
 
-/** Writes DATA/run/ready, and tells a person at the terminal where to go. */
+/** Writes DATA/run/ready and, when running on a terminal, prints the URL and login instructions. */
 async function announce(services: DaemonServices, gateway: GatewayProcess): Promise<void> {
   const { paths, settings, store } = services;
-  // Renamed into place, so that a process that waits for the file never reads half of it.
+  // Write a temporary file and rename it, so that a process waiting for the file never reads partial content.
   const next = `${paths.ready}.new`;
   writeFileSync(next, JSON.stringify({ url: gateway.url, pid: process.pid, node: settings.node }));
-  // Everybody may know where the node answers.
+  // The URL of the node is not secret, so the file is world-readable.
   chmodSync(next, 0o644);
   renameSync(next, paths.ready);
   if (!process.stdout.isTTY && process.env.RYOKAN_ANNOUNCE !== '1') return;
@@ -426,7 +426,7 @@ async function announce(services: DaemonServices, gateway: GatewayProcess): Prom
   );
 }
 
-/** Guests marked onboot start once after the machine has booted, not after each restart of the daemon. */
+/** Starts the guests marked `onboot`. Runs once per host boot, not on every daemon restart. */
 async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
   const file = join(services.paths.run, 'boot-id');
   const boot = readTextIfPresent('/proc/sys/kernel/random/boot_id') ?? '';
@@ -436,11 +436,12 @@ async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
   await sleep(delay * 1000);
   if (services.guests.size === 0) return;
   const start = () => services.tasks.start(nodeStartall, { node: services.settings.node }, 'root@pam');
-  // The other nodes boot as well. Without them only guests start that no other node can run (guests/core/start-without-quorum.ts).
+  // The other nodes may still be booting. Without quorum, only guests that cannot run on any other node are
+  // started (see guests/core/start-without-quorum.ts).
   const isComplete = await services.quorum.untilQuorum(bootPatience);
   await start();
   if (!isComplete && (await services.quorum.untilQuorum(Number.POSITIVE_INFINITY))) await start();
 }
 
-/** How long a node that boots waits for the others before it starts guests (ms). */
+/** How long a booting node waits for quorum before it starts guests, in ms. */
 const bootPatience = 60_000;

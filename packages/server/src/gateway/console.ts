@@ -1,6 +1,7 @@
 /**
- * Console WebSockets: after the daemon has checked the ticket, bytes pass between the browser and a fresh connection
- * to the daemon's relay socket, which leads to QEMU's VNC or serial socket or a shell.
+ * Handles console WebSockets. Once the daemon has validated the ticket, bytes are relayed between the browser
+ * and a new connection to the daemon's relay socket, which leads to QEMU's VNC socket, a serial socket or a
+ * shell.
  */
 import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
@@ -17,10 +18,10 @@ export interface ConsoleContext {
   readonly nodes: NodeRelay;
 }
 
-/** A browser that has gone without a word is noticed when two of these (ms) have passed. */
+/** WebSocket ping interval in ms. A dead connection is detected within two intervals. */
 const pingEvery = 30_000;
 
-/** Bytes waiting for a slow browser before the source is paused. */
+/** Number of bytes buffered for a slow browser above which the source is paused. */
 const highWater = 1024 * 1024;
 
 export function consoleUpgrades(
@@ -62,8 +63,8 @@ export function consoleUpgrades(
 }
 
 /**
- * Browsers send the cookie of this site along with the WebSockets of any page, and name the page's origin: another one than
- * ours is refused. Programs name none.
+ * Returns false for cross-origin requests. Browsers attach this site's cookie to WebSockets opened by any
+ * page, so the Origin header must be checked. Non-browser clients send no Origin header and are allowed.
  */
 function isOwnOrigin({ headers }: IncomingMessage): boolean {
   const { origin, host } = headers;
@@ -100,7 +101,10 @@ function relay(path: string, token: string, webSocket: WebSocket): void {
   webSocket.on('error', () => target.destroy());
 }
 
-/** A serial port serves one console: one whose browser has vanished must not keep it. */
+/**
+ * Terminates the WebSocket if a ping goes unanswered. A serial port supports only one console at a time, so a
+ * dead connection must not keep holding it.
+ */
 function endWhenSilent(webSocket: WebSocket): void {
   let alive = true;
   const timer = setInterval(() => {

@@ -1,4 +1,7 @@
-/** The gateway's connection to the daemon: one multiplexed socket for calls, a fresh one for each console. */
+/**
+ * Connects the gateway to the daemon. API calls share one multiplexed socket, while each console gets its
+ * own.
+ */
 import { connect, type Socket } from 'node:net';
 import type { RequestHead } from '../api/request.ts';
 import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
@@ -6,7 +9,7 @@ import { type KeptMark, ReceivedBodies } from '../host/ipc/response-cache.ts';
 import type { Destination } from '../host/net/peer-https-agent.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 
-/** The daemon's answer to a call. */
+/** Metadata of the daemon's response to a call. */
 export interface ReplyHead {
   readonly status: number;
   readonly reason: string;
@@ -14,24 +17,27 @@ export interface ReplyHead {
   readonly delayed?: boolean;
   readonly retryAfter?: number;
   readonly relay?: string;
-  /** Another node answers this call. */
+  /** Set if the call must be forwarded to another node. */
   readonly forward?: Destination;
   readonly fileName?: string;
-  /** The answer is this file of the spool, see host/ipc/spooled-file.ts. */
+  /** Spool file that contains the response body. See host/ipc/spooled-file.ts. */
   readonly file?: string;
   readonly setCookie?: string;
-  /** The client's next call has to come over another connection. */
+  /** Close the client's connection after this response. */
   readonly close?: boolean;
-  /** Set when other answers have the same body, as the same buffer. */
+  /** Set if the body is cached. Responses with the same cached body share one buffer. */
   readonly kept?: KeptMark;
 }
 
 export interface PendingCall {
-  /** With `more` the answer goes on with onData until onEnd. */
+  /** Called with the response. If `more` is true, the body continues in `onData` calls until `onEnd`. */
   onReply(head: ReplyHead, body: Buffer, more: boolean): void;
   onData(chunk: Buffer): void;
   onEnd(): void;
-  /** One of the others has thrown: the client's connection ends, and nothing comes any more. */
+  /**
+   * Called if one of the other callbacks throws. No further callbacks follow, and the client's connection is
+   * to be closed.
+   */
   onFailure(error: unknown): void;
 }
 
@@ -45,7 +51,7 @@ export class DaemonLink {
     this.frames = new FrameConnection(socket, (frame) => this.receive(frame));
   }
 
-  /** Connects; `onLost` is called once when the daemon goes away. */
+  /** Connects to the daemon. `onLost` is called once when the connection closes. */
   static open(path: string, onLost: () => void): Promise<DaemonLink> {
     return new Promise((resolve, reject) => {
       const socket = connect(path);
@@ -59,7 +65,7 @@ export class DaemonLink {
     });
   }
 
-  /** Starts a call; the returned function cancels it. */
+  /** Starts a call and returns a function that cancels it. */
   call(head: RequestHead, body: Buffer, pending: PendingCall): () => void {
     const channel = this.nextChannel;
     this.nextChannel = channel === 0xffffffff ? 1 : channel + 1;
@@ -70,7 +76,10 @@ export class DaemonLink {
     };
   }
 
-  /** A call whose answer is complete in one piece; of one that goes on only the beginning is taken. */
+  /**
+   * Makes a call and resolves with the complete response. A streaming response is canceled after its first
+   * part.
+   */
   ask(head: RequestHead, body: Buffer): Promise<{ head: ReplyHead; body: Buffer }> {
     return new Promise((resolve, reject) => {
       const cancel = this.call(head, body, {
@@ -85,7 +94,10 @@ export class DaemonLink {
     });
   }
 
-  /** The link serves everybody: what goes wrong with an answer ends its own call. */
+  /**
+   * Dispatches a frame. All clients share the link, so an error while handling a response aborts only that
+   * call.
+   */
   private receive(frame: Frame): void {
     const call = this.calls.get(frame.channel);
     try {
@@ -99,7 +111,7 @@ export class DaemonLink {
 
   private pass(frame: Frame): void {
     const head = frame.head as ReplyHead | undefined;
-    // Also for a call that was cancelled in between: the body may be repeated for others.
+    // Resolve the body even if the call was canceled, because later responses may refer to the cached copy.
     const body = head?.kept ? this.bodies.resolve(head.kept, frame.body) : frame.body;
     const call = this.calls.get(frame.channel);
     if (!call) return;

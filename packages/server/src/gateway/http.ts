@@ -1,6 +1,7 @@
 /**
- * HTTP on the public port, by the rules of the public API's server: HTTP/1.1 with reason phrases, four verbs, no
- * chunked bodies, small limits. Everything below /api2 goes to the daemon; the rest are the files of the Web UI.
+ * Handles HTTP on the public port with the same rules as the Proxmox VE API server: HTTP/1.1 with reason
+ * phrases, four methods, no chunked request bodies and small size limits. Requests under /api2 go to the
+ * daemon. All other paths serve Web UI files.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -19,17 +20,20 @@ import type { NodeRelay } from './node-relay.ts';
 import type { StaticFiles } from './static-files.ts';
 import { isUpload, receiveUpload, type UploadContext } from './upload.ts';
 
-/** Longest URL and header lines of a request in bytes, together. */
+/** Maximum combined size of a request's URL and headers, in bytes. */
 export const maxHeaderSize = 16 * 1024;
-/** Longest body of an ordinary call in bytes. */
+/** Maximum request body size in bytes, except for uploads. */
 export const maxBody = 512 * 1024;
-/** Milliseconds within which an ordinary body must have arrived. */
+/** Timeout for receiving a request body in ms, except for uploads. */
 const bodyTimeout = 30_000;
-/** A listener that lags behind by this much (bytes) is cut off; it connects again and asks for everything. */
+/**
+ * Maximum number of bytes buffered for an event stream client. A slower client is disconnected, then
+ * reconnects and fetches the full state.
+ */
 const maxBehind = 1024 * 1024;
-/** Answers up to this size (bytes) are written together with their head. */
+/** Response bodies up to this size in bytes are sent in the same write as the headers. */
 const shortBody = 8 * 1024;
-/** How long a refused login waits for its answer (ms). Clients give up after 5 s. */
+/** Delay before responding to a failed login, in ms. Clients time out after 5 s. */
 const refusalDelay = 3000;
 
 export interface HttpContext extends UploadContext {
@@ -38,7 +42,7 @@ export interface HttpContext extends UploadContext {
   readonly relay: NodeRelay;
 }
 
-/** Answers a request. Never throws: what goes wrong ends this request alone. */
+/** Handles a request. Never throws, so an error affects only this request. */
 export function handleRequest(
   context: HttpContext,
   request: IncomingMessage,
@@ -66,16 +70,19 @@ export function handleRequest(
   });
 }
 
-/** What Node.js's HTTP parser refuses, by its error codes; anything else is malformed. */
+/** Responses for Node.js HTTP parser errors, by error code. Any other code results in 400 Bad Request. */
 const parserRefusals: Readonly<Record<string, readonly [status: number, reason: string]>> = {
   HPE_HEADER_OVERFLOW: [431, 'Request Header Fields Too Large'],
   HPE_INVALID_METHOD: [501, 'method not available'],
   ERR_HTTP_REQUEST_TIMEOUT: [408, 'Request Timeout'],
 };
-/** How long a refused client may go on sending (ms): a connection closed at once would be reset before the answer is read. */
+/**
+ * Time in ms to keep reading from a rejected client. Closing immediately would reset the connection before
+ * the client reads the response.
+ */
 const refusedReadsFor = 1000;
 
-/** Answers a request that the HTTP parser has refused, and closes its connection. */
+/** Responds to a request that the HTTP parser rejected and closes the connection. */
 export function refuseMalformed(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (socket.writableEnded) return;
   if (!socket.writable || error.code === 'ECONNRESET') return void socket.destroy();
@@ -115,7 +122,7 @@ function serve(context: HttpContext, request: IncomingMessage, response: ServerR
   else readBody(request, response, length, (body) => forward(context, request, response, body));
 }
 
-/** Why a request is not taken at all; undefined when it is fine. */
+/** Returns the reason to reject a request outright, or undefined if it is acceptable. */
 function refuse(request: IncomingMessage): Text | undefined {
   const method = request.method ?? '';
   if (!['GET', 'POST', 'PUT', 'DELETE'].includes(method))
@@ -152,22 +159,28 @@ function readBody(
   });
 }
 
-/** SHA-256 of the certificate that a client has shown: another node's. */
+/** Returns the SHA-256 fingerprint of the client certificate. Only other nodes present one. */
 const certificateOf = (socket: Socket): string | undefined =>
   socket instanceof TLSSocket ? socket.getPeerCertificate().fingerprint256 : undefined;
 
-/** When each connection began (seconds since boot), by the client's end of it: TLS hides the socket that it came by. */
+/**
+ * Start time of each connection in seconds since boot. Keyed by client address and port, because a TLS socket
+ * does not expose its underlying socket.
+ */
 const connections = new Map<string, number>();
 const clientOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
-/** Call it before the TLS handshake: firewall rules may have changed when that ends. */
+/**
+ * Records when a connection was opened. Must be called before the TLS handshake, because firewall rules may
+ * change before the handshake completes.
+ */
 export function noteConnection(socket: Socket): void {
   const client = clientOf(socket);
   connections.set(client, uptime());
   socket.once('close', () => connections.delete(client));
 }
 
-/** What the daemon needs to know of a request. */
+/** Extracts the request metadata that the daemon needs. */
 export function headOf(request: IncomingMessage): RequestHead {
   const { headers } = request;
   return {
@@ -209,13 +222,13 @@ function forward(
     onEnd: () => void response.end(),
     onFailure: () => void response.destroy(),
   });
-  // A client that has gone needs no answer; the daemon stops what serves only this call.
+  // If the client disconnects, cancel the call so that the daemon stops any work done only for it.
   response.on('close', () => {
     if (!response.writableFinished) cancel();
   });
 }
 
-/** Another node answers; without `body` it gets the body as it arrives. */
+/** Forwards a call to another node. If `body` is omitted, the request body is streamed. */
 export function relayCall(
   { relay }: Pick<HttpContext, 'relay'>,
   to: Destination,
@@ -228,7 +241,9 @@ export function relayCall(
 
 let date = { second: 0, text: '' };
 
-/** Now, as HTTP writes it (RFC 9110, section 5.6.7); the text is made once a second. */
+/**
+ * Returns the current time as an HTTP date (RFC 9110, section 5.6.7). The string is cached for one second.
+ */
 function httpDate(): string {
   const now = Date.now();
   const second = Math.floor(now / 1000);
@@ -264,15 +279,17 @@ export function sendReply(
     return;
   }
   if (response.destroyed) return;
-  // A stream that has begun has failed: only the end of its connection can say so.
+  // The stream failed after its headers were sent. Closing the connection is the only way to signal that.
   if (response.headersSent) return void response.destroy();
   const headers = baseHeaders(head);
-  // In the middle of a file the client must be able to send on until it reads the answer: upload.ts ends the connection.
+  // During an upload the client must be able to keep sending until it reads the response. In that case
+  // upload.ts closes the connection.
   if (head.close || (head.status >= 400 && request.complete)) headers.Connection = 'close';
   const finish = (bytes: Buffer) => {
     headers['Content-Length'] = String(bytes.length);
     response.writeHead(head.status, head.reason, headers);
-    // Node.js sends head and text in one piece, head and bytes in two; latin1 is the same bytes as text.
+    // Node.js combines the headers with a string body in one write, but needs two writes for a Buffer. latin1
+    // maps bytes to characters losslessly.
     if (bytes.length <= shortBody) response.end(bytes.toString('latin1'), 'latin1');
     else response.end(bytes);
   };
@@ -289,7 +306,7 @@ export function sendReply(
 }
 
 const compress = promisify<Buffer, ZlibOptions, Buffer>(gzip);
-/** Compressed forms of bodies that are sent more than once. */
+/** Cache of the gzipped form of bodies that are sent more than once. */
 const compressedForms = new WeakMap<Buffer, Promise<Buffer>>();
 
 function gzipOf(body: Buffer, again: boolean): Promise<Buffer> {
@@ -310,7 +327,7 @@ function startStream(response: ServerResponse, head: ReplyHead, first: Buffer): 
   if (first.length > 0) response.write(first);
 }
 
-/** Answers without asking the daemon, and closes. */
+/** Sends an error response without involving the daemon, then closes the connection. */
 export function sendRefusal(response: ServerResponse, status: number, reason: AnyText): void {
   if (response.headersSent || response.destroyed) return;
   const text = reason instanceof Text ? { text: reason.toJSON() } : {};

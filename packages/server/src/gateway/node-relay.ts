@@ -1,7 +1,7 @@
 /**
- * Calls that another node of the cluster answers. The daemon has identified the caller and signed a pass; request and answer
- * stream between client and node through here, by TLS in which both gateways show their certificate. Nothing of them is
- * stored, so a file of any size may pass.
+ * Forwards calls to other cluster nodes, after the daemon has authenticated the caller and signed a
+ * forwarding token. Request and response are streamed over mutual TLS between the two gateways. Nothing is
+ * stored, so files of any size can be forwarded.
  */
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { request as openRequest } from 'node:https';
@@ -16,14 +16,21 @@ import {
   unreachableText,
 } from '../host/net/peer-https-agent.ts';
 
-/** Milliseconds for an answer, once the request has been sent. Clients of the public API wait as long. */
+/**
+ * Response timeout in ms, counted from the end of the request. Matches the timeout of Proxmox VE API clients.
+ */
 const answerTimeout = 30_000;
-/** A node that is being sent a file and accepts nothing for this long has gone (ms). */
+/** Idle timeout in ms while streaming a file to a node. */
 const idleTimeout = 120_000;
-/** A client that is refused in the middle of a file may send on for so long (ms), until it has read the answer. */
+/**
+ * Time in ms that a client may keep sending after its upload is rejected, so that it can read the response.
+ */
 const refusedReadsFor = 2000;
 
-/** What of a request concerns the node that answers it. Cookies and tokens stay here: the pass stands for them. */
+/**
+ * Request headers that are forwarded to the target node. Cookies and API tokens are left out because the
+ * forwarding token replaces them.
+ */
 const requestHeaders = [
   ...[
     'accept-encoding',
@@ -36,7 +43,10 @@ const requestHeaders = [
   ],
   ...['sec-websocket-key', 'sec-websocket-protocol', 'sec-websocket-version'],
 ];
-/** What of an answer concerns one connection only, or the node whose page the browser shows. */
+/**
+ * Response headers that are not forwarded. They are hop-by-hop or apply only to the node that the browser is
+ * connected to.
+ */
 const droppedHeaders = new Set([
   'connection',
   'keep-alive',
@@ -51,7 +61,7 @@ export class NodeRelay {
 
   constructor(private readonly identity: NodeIdentity) {}
 
-  /** Sends a request on, with a body that has arrived or, without `body`, as it arrives. */
+  /** Forwards a request. Sends `body` if given, and otherwise streams the request body. */
   call(
     to: Destination,
     request: IncomingMessage,
@@ -59,7 +69,8 @@ export class NodeRelay {
     refuse: Refuse,
     body?: Buffer,
   ): void {
-    // A node that refuses a file in the middle answers and reads on for a moment, unless it is told to close.
+    // With keep-alive, a node that rejects an upload midway responds and keeps reading briefly instead of
+    // closing at once.
     const sent = this.open(to, request, body !== undefined, { connection: 'keep-alive' });
     const timer = new AnswerTimer(sent);
     response.once('close', () => {
@@ -67,10 +78,11 @@ export class NodeRelay {
     });
     sent.once('close', () => timer.clear());
     sent.on('error', (error) => {
-      // A node closes a connection that was idle for long: the pass is good once, so nothing is done twice.
+      // The node may have closed an idle keep-alive connection. Retrying is safe because the forwarding token
+      // is single-use.
       const isStale = sent.reusedSocket && (error as NodeJS.ErrnoException).code === 'ECONNRESET';
       if (isStale && body && !response.headersSent) this.call(to, request, response, refuse, body);
-      // It has answered before the end of the file, and reads no further.
+      // The node responded before the upload finished and stopped reading. Discard the rest.
       else if (response.headersSent) request.resume();
       else refuse(statusOf(error), unreachableText(to, error));
     });
@@ -78,7 +90,7 @@ export class NodeRelay {
       timer.clear();
       if (response.headersSent || response.destroyed) return void answer.destroy();
       response.writeHead(answer.statusCode ?? 502, answer.statusMessage, kept(answer.headers));
-      // An event stream may be silent for long.
+      // Send the headers right away, because an event stream can be idle for a long time.
       response.flushHeaders();
       answer.on('error', () => response.destroy());
       answer.pipe(response);
@@ -93,14 +105,14 @@ export class NodeRelay {
     }
     sent.on('socket', (socket) => socket.setTimeout(idleTimeout, () => sent.destroy(new Error('no answer'))));
     request.once('end', () => timer.start(answerTimeout));
-    // Half a file is no file: the node notices by the end of its connection.
+    // The client aborted the upload. Close the connection so that the node discards the partial file.
     request.once('close', () => {
       if (!request.complete) sent.destroy();
     });
     request.pipe(sent);
   }
 
-  /** A console: once the node has agreed, the bytes of the WebSocket pass as they are. */
+  /** Forwards a console WebSocket. Once the node accepts the upgrade, bytes are relayed unchanged. */
   upgrade(
     to: Destination,
     request: IncomingMessage,
@@ -111,7 +123,7 @@ export class NodeRelay {
     const sent = this.open(to, request, false, { connection: 'Upgrade', upgrade: 'websocket' });
     const timer = new AnswerTimer(sent);
     timer.start(answerTimeout);
-    // It may go away before the node has answered.
+    // The client may disconnect before the node responds.
     client.on('error', () => sent.destroy());
     client.once('close', () => sent.destroy());
     sent.on('error', (error) => refuse(statusOf(error), String(unreachableText(to, error))));
@@ -152,12 +164,13 @@ export class NodeRelay {
     });
   }
 
-  /** Its connections are used again. */
+  /** Returns the cached keep-alive agent for a destination. */
   private agent(to: Destination): NodeAgent {
     const name = `${to.address} ${to.address1} ${to.port} ${to.fingerprint} ${to.connectTimeout}`;
     const known = this.agents.get(name);
     if (known) return known;
-    // Nodes change their certificate now and then; what few connections are left close when idle.
+    // Certificate changes leave stale agents behind, so cap the cache. Connections of dropped agents close
+    // when idle.
     if (this.agents.size >= 64) this.agents.clear();
     const fresh = this.newAgent(to, true);
     this.agents.set(name, fresh);
@@ -169,7 +182,10 @@ export class NodeRelay {
   }
 }
 
-/** As in the public API: 595 no connection, 596 a connection, but no answer. */
+/**
+ * Returns the status that the Proxmox VE API uses: 595 if the connection failed, 596 if the node did not
+ * respond.
+ */
 const statusOf = (error: Error): number => (error instanceof ConnectError ? 595 : 596);
 
 class AnswerTimer {
@@ -196,7 +212,7 @@ function kept(headers: IncomingHttpHeaders): Record<string, string | string[]> {
   );
 }
 
-/** Both ends go together. */
+/** Pipes two streams into each other and destroys both when either closes. */
 function join(one: Duplex, other: Duplex): void {
   for (const [from, to] of [
     [one, other],

@@ -1,29 +1,34 @@
-/** What the daemon hands to the gateway on standard input, as the first line of JSON. */
+/** Settings that the daemon sends to the gateway as the first JSON line on stdin. */
 export interface GatewaySettings extends GatewayChange {
   readonly node: string;
   readonly listen: string;
   readonly port: number;
   readonly cert: string;
   readonly key: string;
-  /** The daemon's socket for calls, and the one for consoles. */
+  /** Path of the daemon's socket for API calls. Consoles use `relaySocket`. */
   readonly socket: string;
   readonly relaySocket: string;
-  /** Folder that takes uploads; the gateway's user owns it. */
+  /** Directory for uploads, owned by the gateway user. */
   readonly spool: string;
-  /** Folder with the built Web UI. */
+  /** Directory of the built Web UI. */
   readonly webRoot: string;
 }
 
-/** What may change while the gateway runs: each later line. */
+/** Settings that can change while the gateway runs. Each further line on stdin is an update. */
 export interface GatewayChange {
-  /** Seconds for which browsers shall insist on TLS (RFC 6797); 0 makes them forget, without it they are told nothing. */
+  /**
+   * HSTS max-age in seconds (RFC 6797). 0 makes browsers drop the policy. If undefined, no header is sent.
+   */
   readonly hsts?: number;
 }
 
-/** What the gateway tells the daemon, one JSON text a line on its standard output; first whether it listens. */
+/**
+ * A message from the gateway to the daemon, sent as one JSON line on stdout. The first message reports
+ * whether the gateway is listening.
+ */
 export interface GatewayWord {
   readonly listening?: true;
-  /** Why it cannot listen: a code of the system, such as EADDRINUSE. */
+  /** System error code if listening failed, such as EADDRINUSE. */
   readonly error?: string;
   readonly unexpected?: {
     readonly where: string;

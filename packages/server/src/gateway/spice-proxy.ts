@@ -1,7 +1,7 @@
 /**
- * The proxy of SPICE viewers: CONNECT with a ticket for a host name, which the daemon checks. Behind it the viewer speaks
- * TLS with what it takes for the guest's display. That TLS ends here, where the node's certificate is; the bytes go on
- * to QEMU's socket by the daemon's relay.
+ * Proxy for SPICE viewers. A viewer sends CONNECT with a ticket as the host name, and the daemon validates
+ * the ticket. The viewer then starts TLS inside the tunnel. The gateway terminates TLS with the node's
+ * certificate and forwards the bytes to QEMU's socket through the daemon's relay.
  */
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
@@ -18,9 +18,9 @@ export interface SpiceProxyContext {
   readonly key: string;
 }
 
-/** A viewer that has vanished without a word is noticed by the kernel's keep-alive after this time (ms) and its retries. */
+/** Idle time in ms before TCP keep-alive starts probing for a dead viewer. */
 const keepAliveAfter = 30_000;
-/** How long a viewer may take for the TLS handshake (ms). */
+/** TLS handshake timeout in ms. */
 const handshakeTimeout = 10_000;
 
 export function spiceProxy(
@@ -57,7 +57,7 @@ export function spiceProxy(
   };
 }
 
-/** Both ends go together. */
+/** Pipes the viewer to the relay socket in both directions and destroys both sockets when either closes. */
 function join(viewer: TLSSocket, relaySocket: string, token: string): void {
   const display = connect(relaySocket);
   display.write(`${token}\n`);

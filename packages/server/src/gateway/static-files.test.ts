@@ -72,7 +72,7 @@ test.each([
 test('pages have URLs of their own, files must be there', async () => {
   expect((await get('/qemu/100/summary?x=1')).body.toString()).toBe(index);
   expect((await get('/assets/gone-1.js')).status).toBe(404);
-  // The compressed forms are no files of their own.
+  // Precompressed files cannot be requested directly.
   expect((await get('/assets/both-1.js.br')).status).toBe(404);
 });
 

@@ -1,6 +1,7 @@
 /**
- * The files of the Web UI, read once into memory, and their compressed forms when first asked for. Unknown paths get
- * index.html, because the pages have URLs of their own. Names under assets/ carry a hash of their content and are kept for ever.
+ * Serves the Web UI files from memory. Files are loaded at startup, and their compressed variants on first
+ * request. Unknown paths return index.html to support client-side routing. Files under assets/ have a content
+ * hash in their name, so browsers may cache them indefinitely.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -8,12 +9,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { extname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 
-/** Shorter files (bytes) fit into one packet as they are. */
+/** Minimum file size for compression, in bytes. Smaller files already fit in one packet. */
 const worthCompressing = 1024;
 
 type Encoding = 'br' | 'gzip';
 
-/** Best first, with the ending of the file that the build has written beside the plain one. */
+/**
+ * Encodings in order of preference, each with the extension of the precompressed file that the build writes.
+ */
 const encodings: readonly (readonly [Encoding, string])[] = [
   ['br', '.br'],
   ['gzip', '.gz'],
@@ -22,7 +25,7 @@ const encodings: readonly (readonly [Encoding, string])[] = [
 interface StaticFile {
   readonly path: string;
   readonly bytes: Buffer;
-  /** Compressed forms by their name in HTTP; undefined for one that the build has not made. */
+  /** Compressed variants by content encoding. The value is undefined if a variant is unavailable. */
   readonly forms: Map<Encoding, Buffer | undefined>;
   readonly type: string;
   readonly etag: string;
@@ -43,7 +46,7 @@ const types: Readonly<Record<string, string>> = {
 
 const securityHeaders: Readonly<Record<string, string>> = {
   'Content-Security-Policy':
-    // Pointers of guests' screens are data: addresses.
+    // Guest mouse cursors are loaded from data: URLs.
     "default-src 'self'; img-src 'self' data: blob:; frame-ancestors 'none'; base-uri 'self'; form-action 'self'; object-src 'none'",
   'X-Content-Type-Options': 'nosniff',
   'X-Frame-Options': 'DENY',
@@ -53,7 +56,7 @@ const securityHeaders: Readonly<Record<string, string>> = {
 export class StaticFiles {
   private readonly files = new Map<string, StaticFile>();
 
-  /** `folder` may be missing: then a line says how to build it. */
+  /** If `folder` does not exist, the server responds with a hint on how to build the Web UI. */
   constructor(folder: string) {
     for (const path of filesBelow(folder)) {
       const bytes = readFileSync(path);
@@ -84,7 +87,7 @@ export class StaticFiles {
     response.writeHead(200, headers).end(body);
   }
 
-  /** The smallest form that the browser takes; names it in `headers`. */
+  /** Returns the smallest variant that the browser accepts and sets Content-Encoding in `headers`. */
   private encoded(file: StaticFile, request: IncomingMessage, headers: Record<string, string>): Buffer {
     if (file.bytes.length < worthCompressing) return file.bytes;
     const accepted = request.headers['accept-encoding'] ?? '';

@@ -1,10 +1,13 @@
-/** TLS on the public port: 1.2 and 1.3, with forward secrecy and authenticated encryption only. */
+/**
+ * TLS options for the public port. Allows TLS 1.2 and 1.3, and only ciphers with forward secrecy and
+ * authenticated encryption.
+ */
 import { constants } from 'node:crypto';
 import type { SecureContextOptions } from 'node:tls';
 
 export const tlsRules: SecureContextOptions = {
   minVersion: 'TLSv1.2',
-  // The list counts for 1.2; all of 1.3 is good.
+  // The list only restricts TLS 1.2. All TLS 1.3 cipher suites are acceptable.
   ciphers: [
     'TLS_AES_256_GCM_SHA384',
     'TLS_CHACHA20_POLY1305_SHA256',
@@ -16,6 +19,6 @@ export const tlsRules: SecureContextOptions = {
     'ECDHE-ECDSA-AES128-GCM-SHA256',
     'ECDHE-RSA-AES128-GCM-SHA256',
   ].join(':'),
-  // Renegotiation costs the server more than the client, and nobody needs it.
+  // Renegotiation is not needed and costs the server more than the client.
   secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
 };

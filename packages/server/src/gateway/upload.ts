@@ -1,7 +1,7 @@
 /**
- * Uploads: the multipart body is parsed here, without rights, and the file streamed into DATA/spool. Before the first
- * byte of it is kept the daemon has said that this caller may put this file there; afterwards it takes the file over
- * in a task. Whatever breaks in between leaves nothing in the spool.
+ * Parses multipart uploads in the unprivileged gateway and streams the file into DATA/spool. The daemon
+ * authorizes the upload before any byte is stored, and takes the file over in a task afterwards. A failed
+ * upload leaves nothing in the spool.
  */
 import { randomBytes } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
@@ -27,9 +27,12 @@ export interface UploadContext {
 }
 
 const uploadPath = /^\/api2\/(?:json|extjs)\/nodes\/([^/?]+)\/storage\/[^/?]+\/upload\/?(?:\?|$)/;
-/** A client that sends nothing for this long has gone (ms). */
+/** Idle timeout for an uploading client, in ms. */
 const idleTimeout = 120_000;
-/** Fields are few and short, and nobody has asked for a login yet: the file part must begin within this time (ms). */
+/**
+ * Time in ms within which the file part must start. The preceding fields are small, and the client is not yet
+ * authenticated.
+ */
 const fieldsTimeout = 30_000;
 
 export function isUpload(request: IncomingMessage): boolean {
@@ -47,7 +50,7 @@ export function receiveUpload(
 ): void {
   const node = uploadPath.exec(request.url ?? '')?.[1];
   if (node === context.node || node === 'localhost') return keepUpload(context, request, response);
-  // The daemon says which node that is, and who calls.
+  // Ask the daemon to authenticate the caller and resolve the target node.
   context.link.ask(headOf(request), Buffer.alloc(0)).then(
     ({ head }) => {
       if (head.forward) relayCall(context, head.forward, request, response);
@@ -57,7 +60,7 @@ export function receiveUpload(
   );
 }
 
-/** Takes a file for a storage of this node. */
+/** Receives an upload for a storage on this node. */
 function keepUpload(context: UploadContext, request: IncomingMessage, response: ServerResponse): void {
   const fields: Record<string, string> = {};
   const size = Number(request.headers['content-length'] ?? 0);
@@ -95,7 +98,7 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
   );
   request.once('close', () => clearTimeout(fieldsTimer));
   parser.on('field', (name, value) => {
-    // Where the file stands is for the gateway alone to say.
+    // Only the gateway may set the path of the temporary file.
     if (name !== 'tmpfilename') fields[name] = value;
   });
   parser.on('file', (_name, stream, info) => {
@@ -120,8 +123,8 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
     const begin = await ask('begin', {});
     if (begin.head.status !== 200 || isFailure(begin.body)) {
       answer(begin.head, begin.body);
-      // Read on until a moment after the answer (a refused login waits for it), so that the client sees the answer
-      // instead of a broken connection.
+      // Keep reading until shortly after the response is sent (it is delayed for a failed login), so that the
+      // client sees the response instead of a connection reset.
       stream.resume();
       response.once('finish', () => setTimeout(() => request.destroy(), 2000).unref());
       return;
@@ -140,16 +143,19 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
   }
 }
 
-/** Bytes that may wait for the disk: they come in pieces of 16 KiB, and go there many at a time. */
+/**
+ * Write buffer size in bytes. Data arrives in 16 KiB chunks, which the buffer batches into larger disk
+ * writes.
+ */
 const waitingForDisk = 1024 ** 2;
 
-/** extjs answers are always 200. */
+/** Detects an error in an extjs response, whose HTTP status is always 200. */
 const isFailure = (body: Buffer): boolean => body.subarray(0, 12).toString() === '{"success":0';
 
 const aborted = () =>
   new RyokanError('failed', msg('upload.aborted')`The upload was aborted before the file was complete.`);
 
-/** Streams a file part to disk. Rejects when the client breaks off before its end. */
+/** Streams a file part to disk. Rejects if the client aborts the upload. */
 function store(stream: Readable, request: IncomingMessage, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const out = createWriteStream(path, { flags: 'wx', mode: 0o600, highWaterMark: waitingForDisk });
@@ -159,13 +165,13 @@ function store(stream: Readable, request: IncomingMessage, path: string): Promis
       out.destroy();
       out.once('close', () => reject(error));
     };
-    // `close` without `complete`: the connection broke before the whole body was here.
+    // `close` without `complete` means that the connection dropped before the whole body arrived.
     const onClose = () => {
       if (!request.complete) fail(aborted());
     };
     if (request.destroyed && !request.complete) return fail(aborted());
     request.once('close', onClose);
-    // The whole body is here, but the file part in it has no end.
+    // Fires if the body is complete but its file part is unterminated.
     stream.once('error', fail);
     out.once('error', (error: NodeJS.ErrnoException) =>
       fail(

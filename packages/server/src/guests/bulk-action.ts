@@ -1,4 +1,7 @@
-/** One action on many guests of the cluster, so many at a time: each is a task of the node that has the guest. */
+/**
+ * Runs one action on many guests across the cluster, with bounded concurrency. Each guest's action runs as a
+ * task on the node that owns the guest.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -15,11 +18,14 @@ export interface BulkGuest {
 }
 
 export interface BulkAction {
-  /** At the same time. */
+  /** Maximum number of guests to process concurrently. */
   readonly workers: number;
-  /** Whether a guest in this state is concerned. */
+  /** Returns whether the action applies to a guest in this run state. */
   readonly concerns: (isRunning: boolean) => boolean;
-  /** Below `/nodes/NODE/qemu/VMID/`; undefined: not possible for this type. */
+  /**
+   * Returns the API request for the guest, with a path relative to `/nodes/NODE/qemu/VMID/`. Returns
+   * undefined if the guest type does not support the action.
+   */
   readonly request: (guest: BulkGuest, isRunning: boolean) => Request | undefined;
 }
 
@@ -28,7 +34,7 @@ interface Request {
   readonly params: Readonly<Record<string, string | number | boolean>>;
 }
 
-/** Milliseconds between two questions whether a task has ended. */
+/** Interval between polls of a task's status. */
 const every = 1000;
 
 export async function actOnGuests(
@@ -73,7 +79,7 @@ async function actOn(
   else task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${status}`);
 }
 
-/** How a guest is asked and acted on where it is. */
+/** Queries and controls a guest through the API of the node that owns it. */
 interface Place {
   isRunning(): Promise<boolean>;
   /** Resolves to the exit status of the guest's task. */

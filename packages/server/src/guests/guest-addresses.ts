@@ -1,10 +1,10 @@
 /**
- * The IP address of each running guest, for lists. It is looked up while somebody watches the lists and not otherwise:
- * each lookup is a command to a guest agent, or a process on the node for a container.
+ * Caches the IP address of each running guest for guest lists. Lookups run only while a client is watching
+ * the lists, because each one costs a guest agent command or, for a container, a process on the node.
  */
 import type { GuestMonitor } from './core/running-guests.ts';
 
-/** Addresses as guest agents and `ip` report them. */
+/** Addresses of one interface, as reported by the guest agent or `ip`. */
 export interface InterfaceAddresses {
   readonly 'ip-addresses'?: readonly { readonly 'ip-address': string }[];
 }
@@ -12,14 +12,14 @@ export interface InterfaceAddresses {
 interface Known {
   readonly pid: number;
   readonly address: string | undefined;
-  /** Milliseconds since the epoch of the lookup. */
+  /** Time of the lookup, in milliseconds since the epoch. */
   readonly at: number;
 }
 
-/** How long an address counts as current, and how soon a guest without one is asked again (ms). */
+/** Cache lifetime of an address. `retryMs` is the retry interval for guests without an address. */
 const freshMs = 120_000;
 const retryMs = 30_000;
-/** Lookups at the same time. */
+/** Maximum number of concurrent lookups. */
 const concurrency = 4;
 
 export class GuestAddresses {
@@ -28,7 +28,7 @@ export class GuestAddresses {
 
   constructor(
     private readonly monitor: () => GuestMonitor,
-    /** The interfaces of a guest; undefined when there is no way to ask it. */
+    /** Queries the guest's interfaces. Returns undefined if the guest cannot be queried. */
     private readonly lookUp: (vmid: number) => Promise<readonly InterfaceAddresses[]> | undefined,
     private readonly onChange: (vmid: number) => void,
   ) {}
@@ -38,7 +38,7 @@ export class GuestAddresses {
     return known && this.monitor().get(vmid)?.process.pid === known.pid ? known.address : undefined;
   }
 
-  /** Looks up what is missing or old. A round that takes longer than the pause between two is not joined by a second. */
+  /** Looks up missing and stale addresses. Does nothing if the previous call is still running. */
   async round(now = Date.now()): Promise<void> {
     if (this.busy) return;
     this.busy = true;
@@ -61,7 +61,7 @@ export class GuestAddresses {
   }
 
   private async refresh(vmid: number, pid: number, at: number): Promise<void> {
-    // A guest without an agent, or one that is busy, has no address in the list.
+    // If the guest has no agent or the agent is busy, the list shows no address.
     const interfaces = (await this.lookUp(vmid)?.catch(() => undefined)) ?? [];
     const before = this.get(vmid);
     this.known.set(vmid, { pid, address: mainAddress(interfaces), at });
@@ -69,7 +69,10 @@ export class GuestAddresses {
   }
 }
 
-/** The first IPv4 address that others can reach, else the first such IPv6 address. */
+/**
+ * Returns the first IPv4 address that is neither loopback nor link-local, or else the first such IPv6
+ * address.
+ */
 export function mainAddress(interfaces: readonly InterfaceAddresses[]): string | undefined {
   const addresses = interfaces
     .flatMap((one) => one['ip-addresses'] ?? [])

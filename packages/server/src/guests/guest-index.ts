@@ -1,6 +1,6 @@
 /**
- * What lists need to know of every guest, kept in memory: read once from the store, then kept up by its watch.
- * A damaged document gives an entry with the error, and all others work on.
+ * In-memory index of guest summaries for lists. It is loaded once from the config store and kept current by a
+ * watch. A damaged config produces an entry with `error` set and does not affect other guests.
  */
 
 import { availableParallelism } from 'node:os';
@@ -21,9 +21,9 @@ export interface GuestSummary {
   readonly node: string;
   readonly name: string;
   readonly cpus: number;
-  /** Bytes. */
+  /** Configured memory in bytes. */
   readonly maxmem: number;
-  /** Of a container, bytes. */
+  /** Configured swap in bytes. Containers only. */
   readonly maxswap?: number;
   /** Size of the boot disk or root file system in bytes. */
   readonly maxdisk: number;
@@ -33,9 +33,12 @@ export interface GuestSummary {
   readonly tags?: string | undefined;
   readonly lock?: string | undefined;
   readonly protection: boolean;
-  /** The least memory in bytes that automatic ballooning leaves it; 0: no balloon; undefined: not to be touched. */
+  /**
+   * Minimum memory in bytes under automatic ballooning. 0 disables the balloon device, and undefined excludes
+   * the guest from automatic ballooning.
+   */
   readonly balloon?: number;
-  /** Its weight in that. */
+  /** Weight of the guest in automatic ballooning. */
   readonly shares: number;
   readonly error?: AnyText;
 }
@@ -47,7 +50,7 @@ export class GuestIndex {
 
   constructor(
     store: ConfigStore,
-    /** Called after the entry has changed; `summary` is undefined when the guest is gone. */
+    /** Called after an entry has changed. `summary` is undefined if the guest was removed. */
     onChange: (vmid: number, summary: GuestSummary | undefined, path: string) => void,
   ) {
     for (const doc of store.list('nodes/')) this.put(doc.path, doc.text);
@@ -119,7 +122,7 @@ export function summarize(
   }
 }
 
-/** What a container's document says; the defaults are those of its schema. */
+/** Summarizes a container config, using the same defaults as the container schema. */
 function containerSummary(vmid: number, properties: Readonly<Record<string, string>>) {
   return {
     name: properties.hostname ?? defaultHostname(vmid),

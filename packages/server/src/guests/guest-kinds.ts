@@ -1,4 +1,4 @@
-/** The kinds of guests that there are. */
+/** Registry of guest types. */
 import type { GuestKind } from './core/guest-kind.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner } from './core/guest-store.ts';
@@ -7,7 +7,7 @@ import { qemuKind } from './qemu/kind.ts';
 
 const kinds: Readonly<Record<GuestType, GuestKind>> = { qemu: qemuKind, lxc: lxcKind };
 
-/** Of the guest that has this VMID; without one, that of virtual machines. */
+/** Returns the `GuestKind` for a VMID. Defaults to QEMU if no such guest exists. */
 export function kindOf({ store }: Pick<GuestServices, 'store'>, vmid: number): GuestKind {
   return kinds[guestOwner(store, vmid)?.type ?? 'qemu'];
 }

@@ -1,4 +1,4 @@
-/** How the guest layer's changes are taken back when a task fails; see tasks/undo.ts. */
+/** Undo handlers that roll back guest changes when a task fails. See tasks/undo.ts. */
 import { textArg, type UndoTable } from '../tasks/undo.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { guestOwner, lockOf, removeGuest } from './core/guest-store.ts';
@@ -26,7 +26,7 @@ import { settleWake } from './qemu/saved-state/wake.ts';
 import { vmSnapshots } from './qemu/snapshot/operations.ts';
 import { abandonMemory, abandonSaving } from './qemu/snapshot/snapshot.ts';
 
-/** How long an undo waits for the guest's lock (ms): another task may have been faster. */
+/** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
 const lockPatience = 60_000;
 
 export function guestUndos(undos: UndoTable, services: GuestServices): void {
@@ -42,7 +42,8 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
     const vmid = Number(args.vmid);
     const owner = guestOwner(services.store, vmid);
     assertNotMoved(services, vmid);
-    // Without its lock the guest was complete, with volumes that the undo above has left alone.
+    // If the config lock is gone, creation had completed. Keep the guest, just as the undo above kept its
+    // volumes.
     if (owner && isBeingMade(services, vmid))
       await removeGuest(services.store, owner.type, node, vmid, 'undo');
   });
@@ -76,9 +77,9 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
   });
   undos.onLocal('guest.unplug', (args) => undoPlug(services, Number(args.vmid), textArg(args, 'key')));
   undos.onLocal('process.kill', async (args) => {
-    // With its start time: after a power cut the number may belong to somebody else.
+    // Match the start time too, because the PID may have been reused after a power failure.
     const target = { pid: Number(args.pid), startTime: Number(args.startTime) };
-    // Asked first: a QEMU that ends without a word counts as crashed.
+    // Try SIGTERM first, because a QEMU that exits without a shutdown event is treated as crashed.
     signalProcess(target, 'SIGTERM');
     if (await waitForExit(target, 2000)) return;
     signalProcess(target, 'SIGKILL');
@@ -90,7 +91,7 @@ function isBeingMade(services: GuestServices, vmid: number): boolean {
   return ['create', 'clone'].includes(lockOf(services, vmid) ?? '');
 }
 
-/** Snapshots of every kind of guest. */
+/** Registers the snapshot undos for all guest types. */
 function snapshotUndos(undos: UndoTable, services: GuestServices): void {
   const on = (
     name: string,
@@ -109,7 +110,7 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
     });
   on('snapshot.abandon', (operations, vmid, name) => abandonSnapshot(services, operations, vmid, name));
   on('snapshot.end-removal', (operations, vmid, name, { parts }) =>
-    // Undo records from before an update do not count them.
+    // Undo records written by older versions have no `parts` count.
     endRemoval(services, operations, vmid, { name, parts: typeof parts === 'number' ? parts : -1 }),
   );
   on('snapshot.finish-rollback', (operations, vmid, name) =>

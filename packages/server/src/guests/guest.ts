@@ -1,4 +1,6 @@
-/** A guest of either type, for everything that does the same with VMs and containers: bulk actions, backups. */
+/**
+ * Common interface to VMs and containers, for code that treats both alike, such as bulk actions and backups.
+ */
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestKind } from './core/guest-kind.ts';
 import type { ChangeContext, GuestServices } from './core/guest-services.ts';
@@ -10,14 +12,14 @@ import { qemuKind } from './qemu/kind.ts';
 import { shutDown as shutDownVm } from './qemu/lifecycle/shutdown.ts';
 import { startGuest } from './qemu/lifecycle/start.ts';
 
-/** How long a shutdown may take, and what then. */
+/** Shutdown timeout, and whether to force a stop when it expires. */
 export interface ShutdownLimits {
-  /** Seconds. */
+  /** Timeout in seconds. */
   readonly timeout: number;
   readonly forceStop?: boolean;
 }
 
-/** Who starts a guest or shuts it down holds its lock. */
+/** The caller must hold the guest lock when calling `start` or `shutDown`. */
 export interface Guest extends GuestKind {
   start(services: GuestServices, vmid: number, context: ChangeContext): Promise<void>;
   shutDown(services: GuestServices, vmid: number, limits: ShutdownLimits, task: TaskContext): Promise<void>;

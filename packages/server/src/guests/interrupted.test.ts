@@ -1,4 +1,4 @@
-/** Removals and conversions to templates whose worker has died in the middle. */
+/** Tests recovery from guest removals and template conversions whose worker died partway. */
 
 import { access, link, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -70,7 +70,10 @@ const task = () =>
 const images = () => readdir(join(folder, 'storage/images/100')).catch(() => undefined);
 const config = () => readGuest(services.store, 'qemu', 'test1', 100).file.properties;
 
-/** Lets the storage fail once it has done `count` of these calls, as if the process ended there; then takes back. */
+/**
+ * Simulates a killed worker by failing the storage method after `count` successful calls, then runs the
+ * recorded undos.
+ */
 async function killedAfter(count: number, method: 'remove' | 'makeBase', work: () => Promise<void>) {
   const { storage } = services;
   const whole = storage[method].bind(storage) as (volid: string) => Promise<never>;

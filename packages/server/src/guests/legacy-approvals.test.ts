@@ -17,7 +17,7 @@ import { recordExistingUses, usesToReview } from './legacy-approvals.ts';
 let folder: string;
 let services: GuestServices;
 
-/** A data folder as it was before there were approvals. */
+/** Sets up a data directory from a version that predates approvals. */
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-uses-'));
   const paths = dataPaths(join(folder, 'state'));

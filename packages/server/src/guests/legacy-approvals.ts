@@ -1,7 +1,7 @@
 /**
- * What was in use before approvals existed (config-store/documents/approvals.ts) goes on working: the first start records it. Storages,
- * directory mappings and hook scripts are marked for review, since others than root may have chosen them; mount points
- * always were root's.
+ * Grandfathers in resources that predate approvals (config-store/documents/approvals.ts) by recording them on
+ * the first start. Storages, directory mappings and hook scripts are marked for review, because a non-root
+ * user may have configured them. Mount points are not marked, because only root can configure them.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ import type { GuestServices } from './core/guest-services.ts';
 import { scriptDigest } from './core/hookscript.ts';
 import { dirEntries, mappings } from './core/mappings.ts';
 
-/** A storage whose server does not answer must not keep the node from starting (ms). */
+/** Timeout for storage access, so that an unresponsive server cannot block node startup. */
 const storagePatience = 5000;
 
 export async function recordExistingUses(services: GuestServices): Promise<void> {
@@ -47,7 +47,7 @@ const approvalsOf = (folders: readonly Folder[], approval: FolderApproval): Fold
 async function storagesInUse(services: GuestServices): Promise<FolderApprovals> {
   const found: FolderApprovals = {};
   for (const config of services.storage.configs()) {
-    // What leads into the node's own state has no approval, and ends with the upgrade.
+    // Paths inside the node's own state directory are not approved and stop working after the upgrade.
     const judged = demandStorageFolders(services, config).then(
       () => storageFolders(config),
       () => [],
@@ -94,7 +94,7 @@ const foldersAt = (paths: readonly string[]): Promise<Folder[]> =>
     })),
   );
 
-/** A file system whose server is gone never answers. */
+/** Resolves to `fallback` on timeout. Calls to a network file system hang forever if its server is down. */
 const inTime = <T>(answer: Promise<T>, otherwise: T): Promise<T> =>
   Promise.race([answer, sleep(storagePatience, otherwise, { ref: false })]);
 
@@ -110,7 +110,10 @@ async function scriptsInUse(services: GuestServices): Promise<Record<string, Scr
   return found;
 }
 
-/** Scripts that wait for the end of a running guest, whose option may be gone. */
+/**
+ * Returns the post-stop scripts scheduled for running guests. The guest config may no longer contain the
+ * `hookscript` option.
+ */
 async function scriptsOwed({ paths }: GuestServices): Promise<string[]> {
   const found: string[] = [];
   for (const folder of [paths.qemuRun, paths.lxcRun]) {
@@ -122,19 +125,19 @@ async function scriptsOwed({ paths }: GuestServices): Promise<string[]> {
 
 export interface UseToReview {
   readonly kind: 'storage' | 'mapping' | 'hookscript';
-  /** Name of the storage or mapping, volume id of the script. */
+  /** Name of the storage or mapping, or volume ID of the script. */
   readonly id: string;
-  /** Folders outside the open roots; none for a script. */
+  /** Directories outside the roots that need no approval. Empty for a script. */
   readonly paths: readonly string[];
-  /** The command by which root approves it. */
+  /** Command that root runs to approve this use. */
   readonly approve: string;
 }
 
-/** What is in use without anybody's approval, because it was there before approvals were. */
+/** Returns the grandfathered resources that root has not reviewed yet. */
 export async function usesToReview(services: GuestServices): Promise<UseToReview[]> {
   const { store, settings, storage } = services;
   const approvals = readApprovals(store);
-  // The usual case, in which no storage has to be looked at.
+  // Usually nothing is marked for review, so return early without accessing any storage.
   const recorded: FolderApproval[] = [
     ...Object.values(approvals?.storageFolders ?? {}),
     ...Object.values(approvals?.guestFolders ?? {}),

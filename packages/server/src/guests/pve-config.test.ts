@@ -1,6 +1,6 @@
 /**
- * Configuration files as Proxmox VE 8 and 9 write them (test/fixtures/pve-config, written by hand): read, understood, and written
- * back byte by byte, with whatever is unknown here.
+ * Tests that config files in the format of Proxmox VE 8 and 9 (hand-written, in test/fixtures/pve-config) are
+ * parsed, validated and written back byte for byte, including unknown keys.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * Looks at the storages again: sizes in the configuration become those of the volumes, and volumes that belong to a
- * guest but stand nowhere in its configuration become unused disks, so that they can be attached or removed.
+ * Rescans storages to bring guest configs up to date. Disk sizes are updated from the volumes. Volumes that
+ * belong to a guest but are missing from its config are added as unused disks, so that they can be attached
+ * or removed.
  */
 
 import { realpath } from 'node:fs/promises';
@@ -27,11 +28,13 @@ import {
 import { volumesOfGuest } from './core/owned-volumes.ts';
 
 export interface RescanOptions {
-  /** All guests of the node when absent. */
+  /** If absent, all guests on this node are rescanned. */
   readonly vmid?: number | undefined;
-  /** Only say what would change. */
+  /** Reports the changes without applying them. */
   readonly dryrun?: boolean | undefined;
-  /** May the caller give disks of this storage to guests, regardless of their former owner? */
+  /**
+   * Returns true if the caller may assign this storage's disks to guests regardless of their previous owner.
+   */
   readonly administers?: (storage: string) => boolean;
 }
 
@@ -47,7 +50,7 @@ export async function rescanDisks(
     task.signal.throwIfAborted();
     const one = parseGuestPath(path)?.vmid;
     if (one === undefined) continue;
-    // One guest that is locked or damaged keeps the others from nothing.
+    // A locked or damaged guest must not stop the rescan of the others.
     await rescanGuest(kind, services, one, { dryrun, administers: () => false }, task).catch((error) => {
       if (task.signal.aborted) throw error;
       task.warn(msg('guest.skipped')`${kind.label} ${one} was skipped: ${textOf(error)}`);
@@ -55,7 +58,10 @@ export async function rescanDisks(
   }
 }
 
-/** Under the guest's lock, so that volumes which a task is just making are not taken for forgotten ones. */
+/**
+ * Rescans one guest while holding its lock, so that volumes which a task is still creating are not mistaken
+ * for orphans.
+ */
 function rescanGuest(
   kind: GuestKind,
   services: GuestServices,
@@ -77,8 +83,8 @@ function rescanGuest(
 }
 
 /**
- * Leaves out disks that are older than the guest: an earlier one of the same number has left them. An administrator of
- * their storage gives them to the guest by naming it.
+ * Filters out disks that are older than the guest, because an earlier guest with the same VMID left them
+ * behind. A storage administrator can add them by rescanning that specific guest.
  */
 async function ownVolumes(
   kind: GuestKind,
@@ -90,7 +96,8 @@ async function ownVolumes(
   const made = (await store.history(claimPath(vmid), 1))[0]?.time;
   return volumes.filter((volume) => {
     const { volid, ctime } = volume;
-    // Whole seconds: what was made in the same one is the guest's.
+    // `ctime` has a resolution of one second, so a volume created in the same second as the guest counts as
+    // its own.
     const older = made !== undefined && ctime !== undefined && (ctime + 1) * 1000 <= made;
     if (!older || kind.namesAnywhere(file, volid) || administers(parseVolumeId(volid).storage)) return true;
     task.log(
@@ -103,8 +110,9 @@ async function ownVolumes(
 }
 
 /**
- * Leaves out what the configuration names already in other words (by another storage of the same folder, or without the
- * base of a linked clone): as an unused disk it would be removed, and be in use.
+ * Filters out volumes that the config already references under another ID, either through another storage on
+ * the same directory or without the base prefix of a linked clone. Listed as unused, such a volume could be
+ * deleted while it is in use.
  */
 async function withoutAliases(
   kind: GuestKind,
@@ -118,7 +126,7 @@ async function withoutAliases(
   };
   const named = new Set(allProperties(file).flatMap((properties) => volumesIn(kind, properties)));
   const taken = new Set<string>();
-  // A volume that is missing has no place that another one could share.
+  // A missing volume has no path that another volume could share.
   for (const volid of named) taken.add(await place(volid).catch(() => volid));
   const left: Volume[] = [];
   for (const volume of volumes) {
@@ -136,7 +144,10 @@ function volumesIn(kind: GuestKind, properties: ConfigProperties): string[] {
     .filter((volid) => volid !== undefined);
 }
 
-/** The document with what the volumes say, and what has changed in words. Pure. */
+/**
+ * Returns the config updated to match the volumes, along with a description of each change. Has no side
+ * effects.
+ */
 export function rescanned(
   kind: GuestKind,
   file: GuestConfigFile,
@@ -172,6 +183,9 @@ export function rescanned(
   return { file: result, changes };
 }
 
-/** Not the images that the node makes for a guest: cloud-init data, saved memory. */
+/**
+ * Returns false for the auxiliary volumes that the node creates for a guest, namely cloud-init images and
+ * saved states.
+ */
 const isDisk = (volid: string): boolean =>
   !/(^|\/)vm-\d+-(?:cloudinit|state-)/.test(parseVolumeId(volid).name);

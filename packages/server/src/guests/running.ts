@@ -1,9 +1,9 @@
-/** Which guests run on this node, as their pid files tell, whether or not a daemon does. */
+/** Lists the guests running on this node from their PID files. Works even if the daemon is not running. */
 import type { DataPaths } from '../host/paths.ts';
 import { runningContainers } from './lxc/lifecycle/process.ts';
 import { runningGuests } from './qemu/lifecycle/process.ts';
 
-/** VMIDs of virtual machines and containers, in order. */
+/** Returns the VMIDs of running VMs and containers in ascending order. */
 export function runningVmids(paths: DataPaths): number[] {
   return [...runningGuests(paths), ...runningContainers(paths)].sort((a, b) => a - b);
 }

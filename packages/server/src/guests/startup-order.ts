@@ -1,4 +1,4 @@
-/** Starting and stopping many guests in their startup order. */
+/** Starts and stops multiple guests according to their startup order. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
@@ -17,12 +17,12 @@ interface Ordered {
   readonly type: GuestType;
   /** Guests without an order come last. */
   readonly order: number;
-  /** Seconds to wait after its start, and for its shutdown. */
+  /** Delay after starting the guest, in seconds. `down` is the guest's shutdown timeout in seconds. */
   readonly up: number;
   readonly down: number | undefined;
 }
 
-/** `order=1,up=30,down=60`, or `1` for the order alone. */
+/** Parses a `startup` value such as `order=1,up=30,down=60`. A bare number sets only the order. */
 export function parseStartup(text: string | undefined): {
   order: number;
   up: number;
@@ -42,7 +42,7 @@ export function parseStartup(text: string | undefined): {
 
 export interface BulkStart {
   readonly only: ReadonlySet<number> | undefined;
-  /** Also guests without onboot. */
+  /** Also start guests that do not have `onboot` set. */
   readonly force: boolean;
 }
 
@@ -56,7 +56,7 @@ export async function startInOrder(
     options.only,
     task,
     (properties) => options.force || properties.onboot === '1',
-    // HA starts its guests itself, as soon as it knows that no other node has them.
+    // Skip HA guests. HA starts them itself once it has confirmed that no other node runs them.
   ).filter(({ vmid }) => !haGuests(services.store).has(vmid));
   for (const [done, guest] of wanted.entries()) {
     task.signal.throwIfAborted();
@@ -78,12 +78,12 @@ export async function startInOrder(
 
 export interface BulkStop {
   readonly only: ReadonlySet<number> | undefined;
-  /** Seconds for each guest that has no time of its own. */
+  /** Shutdown timeout in seconds for guests that do not configure their own. */
   readonly timeout: number;
   readonly forceStop: boolean;
 }
 
-/** Guests of the same order are shut down together, the last started first. */
+/** Shuts guests down in reverse startup order. Guests with the same order are shut down concurrently. */
 export async function stopInOrder(
   services: GuestServices,
   options: BulkStop,

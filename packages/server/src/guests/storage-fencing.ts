@@ -1,4 +1,7 @@
-/** Storage fencing: programs of a failed node that still reach a guest's disks are shut out before the guest starts elsewhere. */
+/**
+ * Implements storage fencing. Before a guest starts on another node, processes on the failed node lose access
+ * to its disks.
+ */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from './core/guest-services.ts';
@@ -6,8 +9,9 @@ import { type GuestType, readGuest } from './core/guest-store.ts';
 import { kindOf } from './guest-kinds.ts';
 
 /**
- * For guests whose start or new owner a transaction has just decided, so that nobody else may have their disks open. Where a storage cannot do
- * it, time under the watchdog has to be proof enough.
+ * Fences a guest's disks. Call this only after a transaction has decided the guest's start or new owner, so
+ * that no other node is entitled to have the disks open. For storages without fencing, safety relies on the
+ * watchdog timeout alone.
  */
 export async function seizeDisks(services: GuestServices, type: GuestType, vmid: number): Promise<void> {
   const { store, settings, storage, log } = services;

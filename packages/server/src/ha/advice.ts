@@ -1,4 +1,4 @@
-/** What somebody should know before a guest is put under high availability. Nothing of it forbids that. */
+/** Returns warnings to show before a guest is added to HA. None of them prevents adding it. */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';

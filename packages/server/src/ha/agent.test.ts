@@ -2,7 +2,9 @@ import { expect, test, vi } from 'vitest';
 import { Agent } from './agent.ts';
 import type { AgentEnv } from './env.ts';
 
-/** An agent whose only guest is to run; `guarded` and `running` say what is so. */
+/**
+ * Creates an agent with a single guest that should be started. `facts` controls the guest's simulated state.
+ */
 function agentOf(facts: { guarded: boolean; running: boolean; backedUp?: boolean }) {
   const begin = vi.fn();
   const writeAgentStatus = vi.fn(() => Promise.resolve(true));

@@ -1,22 +1,23 @@
 /**
- * The agent of a node: carries out what the manager has ordered for the services of this node, and reports how it went. It
- * starts guests only while the node is protected; the guard process ends them when its heartbeats fail, without the agent.
+ * The HA agent executes the manager's orders for the services on this node and reports the results. It starts
+ * guests only while the node is protected by the guard process. If heartbeats fail, the guard stops the
+ * guests without involving the agent.
  */
 import { vmidOf } from './configuration.ts';
 import type { AgentEnv, Outcome, Work } from './env.ts';
 import type { AgentMode, AgentResult, AgentState, AgentStatus, ServiceStatus } from './status.ts';
 
-/** Exit codes of results, as in the public format. */
+/** Exit codes of results, as defined by the Proxmox VE status format. */
 const exit = { done: 0, failed: 1, tryElsewhere: 2 } as const;
 
 export interface AgentOptions {
-  /** How many guests are started, stopped or moved at the same time. */
+  /** Maximum number of concurrent start, stop and migrate operations. */
   readonly maxWorkers: number;
-  /** Seconds without services after which the node gives up its protection. */
+  /** Time in seconds without active services after which the node releases its protection. */
   readonly idleTime: number;
-  /** Seconds after which a failed start is tried again. */
+  /** Delay in seconds before a failed start is retried. */
   readonly restartDelay: number;
-  /** Seconds within which the target of a migration has to be protected. */
+  /** Timeout in seconds for the target node of a migration to become protected. */
   readonly targetTime: number;
 }
 
@@ -27,23 +28,23 @@ export const defaultAgentOptions: AgentOptions = {
   targetTime: 60,
 };
 
-/** Seconds between two writes when nothing has changed: shows that the agent lives. */
+/** Interval at which an unchanged status is rewritten to show that the agent is alive. */
 const signOfLife = 10;
 
-/** What the agent is doing for one order. */
+/** The agent's progress on one order from the manager. */
 interface Order {
   readonly uid: string;
-  /** ID of the work under way, which may have begun for an earlier order. */
+  /** ID of the running operation, which may have been started for an earlier order. */
   work?: string;
   kind?: Work['kind'];
-  /** Time that a stop under way may take, as ordered. */
+  /** Timeout that the running stop operation was started with. */
   timeout?: number | undefined;
-  /** Failed starts since the service last ran. */
+  /** Number of failed starts since the service last ran. */
   failures: number;
-  /** Not before this time (`env.now()`). */
+  /** Earliest time for the next attempt, in terms of `env.now()`. */
   notBefore: number;
   readonly since: number;
-  /** Its guest is being backed up. */
+  /** True while the order is waiting for a backup of its guest. */
   isHeldUp?: boolean;
 }
 
@@ -52,7 +53,7 @@ export class Agent {
   private readonly orders = new Map<string, Order>();
   private readonly results = new Map<string, AgentResult>();
   private written: AgentStatus | undefined;
-  /** This process has ended the protection, and not begun it again. */
+  /** True if this process has released the protection and not reacquired it. */
   private hasLetGo = false;
   private works = 0;
   private lastBusy: number;
@@ -64,13 +65,13 @@ export class Agent {
     this.lastBusy = env.now() - options.idleTime;
   }
 
-  /** Whether the node can go on with its shutdown: nothing of HA needs it any more. */
+  /** Returns whether HA no longer needs the node, so that its shutdown can continue. */
   isDone(): boolean {
     return this.env.ending() !== undefined && this.state !== 'active' && this.written?.mode === this.mode();
   }
 
   async round(): Promise<void> {
-    // A cluster without HA costs nothing.
+    // Do no work in a cluster that does not use HA.
     if (!this.env.managerStatus()) return;
     const services = this.services();
     await this.protect(services);
@@ -79,7 +80,7 @@ export class Agent {
     await this.report();
   }
 
-  /** Services of this node, in the order of their VMIDs. */
+  /** Returns the services on this node, sorted by VMID. */
   private services(): (readonly [string, ServiceStatus])[] {
     const all = Object.entries(this.env.managerStatus()?.value.service_status ?? {});
     return all.filter(([, { node }]) => node === this.env.node).sort(([a], [b]) => vmidOf(a) - vmidOf(b));
@@ -96,7 +97,7 @@ export class Agent {
     return policy === 'conditional' && ending === 'reboot' ? 'restart' : 'shutdown';
   }
 
-  /** Keeps the node under its guard as long as services need it. */
+  /** Holds the node's protection while services need it, and releases it otherwise. */
   private async protect(services: readonly (readonly [string, ServiceStatus])[]): Promise<void> {
     const { env, options } = this;
     if (this.canLetGo(services)) {
@@ -119,7 +120,10 @@ export class Agent {
     else if (this.state === 'active') this.take('lost_agent_lock');
   }
 
-  /** The manager has frozen or moved everything, or HA is disarmed. */
+  /**
+   * Returns whether the protection can be released, because the manager has frozen or moved all services or
+   * HA is disarmed.
+   */
   private canLetGo(services: readonly (readonly [string, ServiceStatus])[]): boolean {
     const isFrozen = services.every(([, { state }]) => state === 'freeze' || state === 'error');
     if (this.env.managerStatus()?.value.disarm) return isFrozen;
@@ -131,7 +135,7 @@ export class Agent {
     );
   }
 
-  /** A service is on its way to this node. */
+  /** Returns whether a service is being moved to this node. */
   private isAwaited(): boolean {
     const all = Object.values(this.env.managerStatus()?.value.service_status ?? {});
     return all.some(({ target }) => target === this.env.node);
@@ -141,7 +145,7 @@ export class Agent {
     return this.env.managerStatus()?.value.disarm !== undefined;
   }
 
-  /** Whether the service needs the protection of its node. */
+  /** Returns whether the service needs its node to be protected. */
   private isBusy(sid: string, { state }: ServiceStatus): boolean {
     return (state !== 'stopped' && state !== 'error' && state !== 'freeze') || this.env.isRunning(sid);
   }
@@ -169,7 +173,8 @@ export class Agent {
     const { env } = this;
     if (env.isRunning(sid)) {
       order.failures = 0;
-      // A guest that was running before HA managed it counts as started once the guard knows it: only then can others take it over.
+      // A guest that was already running when it was added to HA counts as started only once the guard knows
+      // about it. Until then, other nodes cannot take it over.
       if (env.isGuarded(sid)) this.finish(sid, status, exit.done);
       return;
     }
@@ -216,10 +221,11 @@ export class Agent {
     if (isThere || outcome === 'done') return this.finish(sid, status, exit.done);
     if (outcome === 'failed' || outcome === 'stale') return this.finish(sid, status, exit.failed);
     if (this.results.has(status.uid)) return;
-    // Ordered in the belief that it does not run.
+    // The manager issued this order assuming that the guest is stopped.
     if (status.state === 'request_start_balance' && env.isRunning(sid))
       return this.finish(sid, status, exit.failed);
-    // A running guest goes to a protected node only; the agent there sees the order as well.
+    // A running guest may only migrate to a protected node. The target's agent sees the order too and
+    // acquires its protection.
     if (status.state === 'migrate' && env.agentStatus(target)?.state !== 'active') {
       if (env.now() - order.since >= this.options.targetTime) this.finish(sid, status, exit.failed);
       return;
@@ -261,12 +267,15 @@ export class Agent {
     const before = this.results.get(uid);
     if (before?.exit_code === code) return;
     this.results.set(uid, { sid, state, exit_code: code });
-    // Of a start that has failed on this node the log has said all.
+    // A start that failed on this node has already been logged.
     if (code !== exit.tryElsewhere)
       this.env.log(code === exit.done ? 'info' : 'error', textOf(sid, state, code));
   }
 
-  /** A new order replaces the old one; work that is under way for it ends first. */
+  /**
+   * Returns the state of the current order. A new order replaces the old one, but inherits its running
+   * operation, which has to finish first.
+   */
   private orderOf(sid: string, { uid }: ServiceStatus): Order {
     const before = this.orders.get(sid);
     if (before?.uid === uid) return before;
@@ -282,7 +291,7 @@ export class Agent {
     return order;
   }
 
-  /** How the work of an order has ended; 'running' while it has not. */
+  /** Returns the outcome of an order's operation, or 'running' if it has not finished. */
   private finished(order: Order): Outcome | undefined {
     if (order.work === undefined) return undefined;
     const outcome = this.env.outcome(order.work);
@@ -320,7 +329,10 @@ export class Agent {
   }
 }
 
-/** In the words that people know from Proxmox VE, and search its logs for. */
+/**
+ * Returns the log message for a result. The wording matches Proxmox VE, because administrators search the
+ * logs for it.
+ */
 function textOf(sid: string, state: ServiceStatus['state'], code: number): string {
   if (code !== exit.done)
     return state === 'request_stop'

@@ -1,4 +1,7 @@
-/** The configuration of HA, read from its documents in the public formats, and where each guest is. */
+/**
+ * Reads the HA config from its documents, which use the Proxmox VE formats, and resolves the node of each
+ * guest.
+ */
 import { clusterOptionFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
@@ -10,40 +13,46 @@ export const haPaths = {
   groups: 'ha/groups.cfg',
   managerStatus: 'ha/manager_status',
   commands: 'ha/crm_commands',
-  /** Present: the cluster may run HA guests although its nodes have one network. */
+  /**
+   * If this document exists, the cluster may run HA guests even though its nodes are connected by a single
+   * network.
+   */
   singleLink: 'ha/single-link',
 } as const;
 
-/** What a user wants of a service. 'enabled' is an old spelling of started. */
+/** State that the user requested for a service. 'enabled' is a legacy alias for 'started'. */
 export type RequestedState = 'started' | 'stopped' | 'disabled' | 'ignored';
 
 export interface ServiceConfig {
   readonly sid: string;
   readonly state: RequestedState;
-  /** The node that its guest belongs to. Undefined: there is no such guest. */
+  /** Node that owns the guest, or undefined if the guest does not exist. */
   readonly node: string | undefined;
-  /** Returns to a preferred node when that is available again. */
+  /** Whether the service moves back to a preferred node when that node becomes available again. */
   readonly failback: boolean;
-  /** Starts on the same node after a failed one, before it is relocated. */
+  /** Number of restart attempts on the same node after a failed start, before the service is relocated. */
   readonly maxRestart: number;
-  /** Other nodes to try before it gets the state error. */
+  /** Number of other nodes to try before the service enters the error state. */
   readonly maxRelocate: number;
-  /** May be moved to even out the load. */
+  /** Whether the service may be moved to balance the load. */
   readonly autoRebalance: boolean;
   readonly group?: string;
   readonly comment?: string;
 }
 
 export interface Scheduling {
-  /** basic: number of services; static: configured sizes; dynamic: measured load. */
+  /**
+   * Load metric: the number of services (basic), their configured sizes (static) or their measured load
+   * (dynamic).
+   */
   readonly mode: 'basic' | 'static' | 'dynamic';
   readonly rebalanceOnStart: boolean;
   readonly autoRebalance: boolean;
-  /** Imbalance, as a fraction, from which on guests are moved. */
+  /** Imbalance at which guests start to be moved, as a fraction. */
   readonly threshold: number;
-  /** Rounds for which the imbalance has to last. */
+  /** Number of rounds for which the imbalance must persist. */
   readonly holdDuration: number;
-  /** Part of the imbalance, as a fraction, by which a move has to reduce it. */
+  /** Minimum relative reduction of the imbalance that a move must achieve, as a fraction. */
   readonly margin: number;
   readonly method: 'bruteforce' | 'topsis';
 }
@@ -51,15 +60,15 @@ export interface Scheduling {
 export type ShutdownPolicy = 'conditional' | 'freeze' | 'failover' | 'migrate';
 
 export interface Configuration {
-  /** By service ID, in the order of their VMIDs. */
+  /** Services by ID, sorted by VMID. */
   readonly services: ReadonlyMap<string, ServiceConfig>;
-  /** As written, the disabled ones too; `effectiveRules` leaves out what contradicts itself. */
+  /** All rules as configured, including disabled ones. `effectiveRules` removes those that conflict. */
   readonly rules: readonly Rule[];
   readonly scheduling: Scheduling;
   readonly shutdownPolicy: ShutdownPolicy;
 }
 
-/** Texts of the documents; undefined for those that do not exist. */
+/** Contents of the config documents. A missing document is undefined. */
 export interface Documents {
   readonly resources?: string | undefined;
   readonly rules?: string | undefined;
@@ -69,7 +78,7 @@ export interface Documents {
   readonly ha?: string | undefined;
 }
 
-/** `nodeOf`: the node that the guest of a service ID belongs to. */
+/** Parses the HA config. `nodeOf` returns the node that owns the guest with a given service ID. */
 export function readConfiguration(
   documents: Documents,
   nodeOf: (sid: string) => string | undefined,
@@ -88,7 +97,7 @@ export function readConfiguration(
   };
 }
 
-/** Undefined for sections of another kind. */
+/** Returns the service ID of a section, or undefined if the section is not a VM or container. */
 export const sidOf = ({ type, id }: Section): string | undefined =>
   type === 'vm' || type === 'ct' ? `${type}:${id}` : undefined;
 
@@ -134,7 +143,7 @@ export function readScheduling(text: string | undefined): Scheduling {
   return schedulingOf(given);
 }
 
-/** From the keys of `crs`; percentages may also be given as fractions. */
+/** Builds the scheduling options from the keys of `crs`. Percentages may also be given as fractions. */
 export function schedulingOf(given: Readonly<Record<string, unknown>>): Scheduling {
   const fraction = (key: string, otherwise: number) => {
     const number = Number(given[key] ?? otherwise);

@@ -1,4 +1,4 @@
-/** Changes of the documents of HA: resources, rules, and commands for the manager. */
+/** Edits the HA config documents: resources, rules and the manager's command queue. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {
@@ -20,11 +20,11 @@ export type Values = Readonly<Record<string, string | number | boolean | undefin
 export interface Edit {
   readonly author: string;
   readonly digest?: string | undefined;
-  /** Options to reset. */
+  /** Options to reset to their defaults. */
   readonly removed?: readonly string[];
 }
 
-/** `100` and `vm:100` alike. Throws when there is no such guest, or one of the other type. */
+/** Resolves `100` or `vm:100` to a service ID. Throws if the guest does not exist or has a different type. */
 export function existingSid(store: ConfigStore, text: string): string {
   const [type, vmid = type] = text.includes(':') ? text.split(':') : [undefined, text];
   const owner = guestOwner(store, Number(vmid));
@@ -34,7 +34,7 @@ export function existingSid(store: ConfigStore, text: string): string {
   return `${found}:${vmid}`;
 }
 
-/** The ID of a resource that is configured, also when its guest is gone. */
+/** Resolves the service ID of a configured resource, even if its guest no longer exists. */
 export function configuredSid(store: ConfigStore, text: string): string {
   const sids = parseSections(store.get(haPaths.resources)?.text ?? '').flatMap((one) => sidOf(one) ?? []);
   const sid = sids.find((one) => one === text || one.endsWith(`:${text}`));
@@ -47,7 +47,10 @@ const resourceOf = (store: ConfigStore, vmid: number): string | undefined =>
     .flatMap((one) => sidOf(one) ?? [])
     .find((sid) => vmidOf(sid) === vmid);
 
-/** A guest that high availability would start again is not destroyed by accident. */
+/**
+ * Throws if the guest is an HA resource and `purge` is not set. This prevents accidentally destroying a guest
+ * that HA would restart.
+ */
 export function demandUnmanaged(store: ConfigStore, vmid: number, purge: boolean): void {
   if (purge || resourceOf(store, vmid) === undefined) return;
   throw new RyokanError(
@@ -56,13 +59,13 @@ export function demandUnmanaged(store: ConfigStore, vmid: number, purge: boolean
   );
 }
 
-/** After a guest was destroyed. */
+/** Removes the HA resource of a guest that has been destroyed. */
 export async function purgeResource(store: ConfigStore, vmid: number, author: string): Promise<void> {
   const sid = resourceOf(store, vmid);
   if (sid !== undefined) await removeResource(store, sid, true, author);
 }
 
-/** A new guest comes under high availability, which starts it if that is wanted. */
+/** Adds a new guest to HA, which starts it if `start` is true. */
 export const manageNewGuest = (
   store: ConfigStore,
   sid: string,
@@ -117,19 +120,24 @@ export async function changeResource(
   );
 }
 
-/** Without a timeout the guest's own settings count. */
+/**
+ * Requests that a resource be stopped. If `timeout` is undefined, the guest's own shutdown timeout applies.
+ */
 export async function stopResource(
   store: ConfigStore,
   sid: string,
   timeout: number | undefined,
   author: string,
 ): Promise<void> {
-  // First, so that the manager knows it when it sees the new state.
+  // Queue the command first, so that the manager knows the timeout when it sees the new state.
   if (timeout !== undefined) await queueCommands(store, [{ kind: 'stop', sid, timeout }], author);
   await changeResource(store, sid, { state: 'stopped' }, { author });
 }
 
-/** With `purge` also from rules; those that need it to mean something go with it. */
+/**
+ * Removes a resource. `purge` also removes it from all rules and deletes any rule that is left with too few
+ * resources.
+ */
 export async function removeResource(
   store: ConfigStore,
   sid: string,
@@ -204,7 +212,7 @@ export async function removeGroup(store: ConfigStore, id: string, author: string
   );
 }
 
-/** Lets the manager do something in its next round. */
+/** Queues commands for the manager to execute in its next round. */
 export async function queueCommands(
   store: ConfigStore,
   commands: readonly CrmCommand[],

@@ -1,37 +1,53 @@
 /**
- * How the manager and the node agents of high availability see the world. In production `ha/runtime/cluster-env.ts` implements it on the
- * cluster and the guard process, in the simulator `simulator/` on a fake clock. Manager and agent touch nothing else.
+ * The interface between the HA manager and agents and the outside world. They access nothing else.
+ * `ha/runtime/cluster-env.ts` implements it for production on top of the cluster and the guard process, and
+ * `simulator/` implements it with a fake clock.
  *
- * A round is one call of `Manager.round()` and `Agent.round()` on every node, once a second; `HaRounds` (ha/runtime/loop.ts) makes them.
- * Everything without a promise answers at once from what the node knows locally. Promises stand for transactions of
- * the cluster's store: `false` means that the transaction was refused or could not be made, and that nothing was changed; the next round tries
- * again. An answer that was lost counts as false, so each of them may be repeated.
+ * A round is one call of `Manager.round()` and `Agent.round()`. `HaLoop` (ha/runtime/loop.ts) runs a round
+ * once per second on every node.
+ *
+ * Synchronous methods return immediately from local state. Asynchronous methods are transactions on the
+ * cluster store. They return `false` if the transaction was rejected or could not be sent, in which case
+ * nothing changed and the next round retries. A lost response also yields `false`, so every transaction must
+ * be safe to repeat.
  */
 import type { Configuration } from './configuration.ts';
 import type { Load } from './placement/load.ts';
 import type { NodeFailure } from './runtime/failure-report.ts';
 import type { AgentStatus, ManagerStatus } from './status.ts';
 
-/** Service ID: `vm:100`, `ct:101`. */
+/** Service ID, such as `vm:100` or `ct:101`. */
 export type Sid = string;
 
 export interface Env extends ManagerEnv, AgentEnv {}
 
-/** What both of them use. */
+/** The part of the environment that both the manager and the agent use. */
 export interface CommonEnv {
-  /** Name of the node that this runs on. */
+  /** Name of the local node. */
   readonly node: string;
-  /** Seconds on a clock that only goes forward and that counts time asleep. Comparable on one node only. */
+  /**
+   * Returns seconds on a monotonic clock that includes time spent suspended. Values from different nodes are
+   * not comparable.
+   */
   now(): number;
-  /** Seconds since the epoch, for people to read. */
+  /** Returns seconds since the epoch, for human-readable timestamps. */
   date(): number;
-  /** Whether this node belongs to the majority at present. May be a few seconds old: never a reason to start a guest. */
+  /**
+   * Returns whether this node is part of the quorum. The value may be a few seconds old, so it is never
+   * sufficient for starting a guest.
+   */
   hasQuorum(): boolean;
-  /** The manager's last status, with the revision to compare at the next write. Undefined: HA was never in use. */
+  /**
+   * Returns the manager's last status and the revision to compare on the next write. Returns undefined if HA
+   * has never been used.
+   */
   managerStatus(): Revised<ManagerStatus> | undefined;
-  /** The last status that a node's agent has written. */
+  /** Returns the last status written by a node's agent. */
   agentStatus(node: string): AgentStatus | undefined;
-  /** Resources, rules and options of the datacenter, read by `readConfiguration`. The same object as long as nothing has changed. */
+  /**
+   * Returns the resources, rules and datacenter options, as parsed by `readConfiguration`. Returns the same
+   * object until something changes.
+   */
   configuration(): Configuration;
   log(level: 'info' | 'warning' | 'error', text: string): void;
 }
@@ -42,27 +58,33 @@ export interface Revised<T> {
 }
 
 export interface ManagerEnv extends CommonEnv {
-  /** All nodes of the cluster. `online`: its heartbeats arrive, seen from this node. */
+  /** Returns all cluster nodes. `online` is true if this node sees their heartbeats. */
   nodes(): readonly NodeSight[];
-  /** Takes the manager's lock, or keeps it. One node has it at a time, but only the transactions below depend on that. */
+  /**
+   * Acquires or renews the manager lock. Only one node holds it at a time, but only the transactions below
+   * rely on that.
+   */
   holdManagerLock(): Promise<boolean>;
   releaseManagerLock(): Promise<void>;
   /**
-   * Proof that none of the HA guests runs on the node any more and that none can start there before it has written
-   * heartbeats again. Only elapsed time under a tested watchdog, or a storage fence, proves it; a node that left in order
-   * (`release` below) counts at once. Never true for lack of an answer. The call may begin a storage fence.
+   * Returns true if it is proven that no HA guest runs on the node and none can start there until the node
+   * sends heartbeats again. The only proofs are a storage fence and the expired timeout of a tested watchdog.
+   * A node that left cleanly (see `releaseProtection`) counts as fenced immediately. An unresponsive node is
+   * not fenced for that reason alone. The call may initiate a storage fence.
    */
   isFenced(node: string): boolean;
-  /** Lines of `ha/crm_commands` that wait, the oldest first. */
+  /** Returns the pending lines of `ha/crm_commands`, oldest first. */
   commands(): readonly string[];
   /**
-   * One transaction: this node still has the manager's lock and the status still has `revision` (0: there is none yet);
-   * writes the status and takes the first `handledCommands` lines off the queue.
+   * Atomically writes the status and removes the first `handledCommands` lines from the queue. Fails unless
+   * this node still holds the manager lock and the status is still at `revision` (0 if there is no status
+   * yet).
    */
   writeManagerStatus(status: ManagerStatus, revision: number, handledCommands: number): Promise<boolean>;
   /**
-   * Gives a guest of a fenced node to another one. One transaction: the guest still belongs to `from`, its epoch is still
-   * `epoch`, `from` is still fenced; moves its document and raises the epoch. What had locked the guest has ended with its node.
+   * Atomically moves a guest's config from a fenced node to another node and increments the guest's epoch.
+   * Fails unless the guest still belongs to `from`, its epoch is still `epoch`, and `from` is still fenced.
+   * The guest's lock is cleared, because its holder died with the node.
    */
   takeOver(move: {
     readonly sid: Sid;
@@ -70,15 +92,22 @@ export interface ManagerEnv extends CommonEnv {
     readonly to: string;
     readonly epoch: number;
   }): Promise<boolean>;
-  /** Tells people that a node has failed. Not called twice for one failure, unless managers change in that moment. */
+  /**
+   * Sends a notification about a failed node. It is called once per failure, unless the manager changes at
+   * the same time.
+   */
   reportFailure(failure: NodeFailure): void;
-  /** The epoch of a guest: grows with each start and each change of owner. 0: never started under HA. */
+  /**
+   * Returns the guest's epoch, which increases with every start and change of owner. It is 0 if the guest has
+   * never been started under HA.
+   */
   epoch(sid: Sid): number;
-  /** Size and load of the nodes and of all guests, not only those under HA. */
+  /** Returns the size and load of all nodes and guests, including guests that are not under HA. */
   load(): Load;
   /**
-   * Why a node cannot run a guest: a missing storage, bridge, device. Undefined: nothing is known against it. Asked before a
-   * guest is given to a node, so it answers from documents and from what the nodes have reported, and never waits.
+   * Returns why a node cannot run a guest, such as a missing storage, bridge or device, or undefined if no
+   * reason is known. It is called before a guest is assigned to a node and must not block, so it uses only
+   * the config and what the nodes have already reported.
    */
   obstacle(sid: Sid, node: string): string | undefined;
 }
@@ -92,46 +121,63 @@ export interface AgentEnv extends CommonEnv {
   /** Writes this node's status (`nodes/<node>/lrm_status`). */
   writeAgentStatus(status: AgentStatus): Promise<boolean>;
   /**
-   * Brings the node under the guard and its watchdog, or keeps it there, and is true as long as its heartbeats arrive.
-   * HA guests may start only then. Once true, the guard alone kills them when heartbeats fail; the agent need not notice.
+   * Places or keeps the node under the guard and its watchdog. Returns true as long as the node's heartbeats
+   * get through, and only then may HA guests start. From then on, the guard kills those guests if heartbeats
+   * fail, without involving the agent.
    */
   holdProtection(): Promise<boolean>;
   /**
-   * Whether all nodes can know that the guard of this one looks after the guest. Only then may they take it over, so that one started
-   * sooner would be lost with its node.
+   * Returns whether all nodes can see that this node's guard covers the guest. Other nodes may only take over
+   * such guests, so a guest that was started earlier would not be recovered if its node failed.
    */
   isGuarded(sid: Sid): boolean;
   /**
-   * Ends the protection in order; does nothing when there is none. `guestsStay`: HA guests go on running here without a guard, since HA is disarmed or
-   * only the daemon restarts. The node does not count as fenced then, however long it is silent, until it has been protected
-   * again. Without it no HA guest runs here, and `isFenced(this node)` is true at once.
+   * Releases the protection cleanly. Does nothing if the node is not protected.
+   *
+   * If `keepGuestsRunning` is true, HA guests keep running without a guard, because HA is disarmed or only
+   * the daemon is restarting. The node then never counts as fenced, however long it is silent, until it is
+   * protected again. If it is false, no HA guest runs here, and `isFenced` is immediately true for this node.
    */
   releaseProtection(guestsStay: boolean): Promise<void>;
-  /** What is about to happen to this node or its daemon; undefined in normal operation. */
+  /** Returns the pending shutdown or restart of this node or its daemon, or undefined in normal operation. */
   ending(): Ending | undefined;
-  /** Whether the guest runs on this node, by the look of its processes. True for one that is being started or stopped. */
+  /**
+   * Returns whether the guest has a process on this node. A guest that is starting or stopping counts as
+   * running.
+   */
   isRunning(sid: Sid): boolean;
-  /** Whether a backup has locked the guest: nothing can be done with it before the end, and one that was shut down for it is started again by it. */
+  /**
+   * Returns whether a backup has locked the guest. No action is possible until the backup ends. If the backup
+   * shut the guest down, it also restarts it.
+   */
   isBackedUp(sid: Sid): boolean;
-  /** The epoch of a guest, see ManagerEnv. */
+  /** Returns the guest's epoch. See `ManagerEnv`. */
   epoch(sid: Sid): number;
   /**
-   * Begins something with a guest of this node and returns at once; `outcome` tells how it ends. One thing at a time for each
-   * guest, except that a stop may begin while an earlier stop runs: the shorter time then counts.
-   * - start: one transaction first (the guest belongs to this node, has this epoch, this node is protected; raises the epoch),
-   *   and only then the start. Without it the outcome is 'stale'.
-   * - stop: shuts down in order, then by force after `timeout` seconds (undefined: the guest's own setting).
-   * - migrate: live if the guest runs and `online` is set, else stopped and moved. The new node resumes it under a new epoch,
-   *   and only while it is protected itself.
+   * Starts an action on a local guest and returns immediately. `outcome` reports the result. Each guest has
+   * at most one action at a time, except that a stop may overlap an earlier stop, in which case the shorter
+   * timeout applies.
+   * - start: First commits a transaction that increments the epoch, provided that the guest belongs to this
+   *   node, has the given epoch, and the node is protected. The guest starts only if the transaction
+   *   succeeds. Otherwise the outcome is 'stale'.
+   * - stop: Shuts down cleanly, then by force after `timeout` seconds. If `timeout` is undefined, the guest's
+   *   own setting applies.
+   * - migrate: Migrates live if the guest is running and `online` is set, and otherwise stops and moves it.
+   *   The target resumes the guest under a new epoch, and only while the target itself is protected.
    */
   begin(work: Work): void;
-  /** Of the last work with this ID. Undefined: unknown, such as after a restart of the daemon. */
+  /**
+   * Returns the outcome of the last action with this ID, or undefined if it is unknown, for example after a
+   * daemon restart.
+   */
   outcome(id: string): Outcome | undefined;
 }
 
 /**
- * - daemon: only the daemon restarts, and guests go on running;
- * - reboot, poweroff: the node shuts down. It waits for the agent's `isDone()` before it stops other guests.
+ * Kind of pending shutdown:
+ * - daemon: Only the daemon restarts, and guests keep running.
+ * - reboot, poweroff: The node shuts down. It waits for the agent's `isDone()` before stopping its other
+ *   guests.
  */
 export type Ending = 'daemon' | 'reboot' | 'poweroff';
 
@@ -141,5 +187,7 @@ export type Work = { readonly id: string; readonly sid: Sid; readonly epoch: num
   | { readonly kind: 'migrate'; readonly target: string; readonly online: boolean }
 );
 
-/** 'stale': the guest belongs to another node or epoch by now, so nothing was done. */
+/**
+ * Result of an action. 'stale' means that nothing was done, because the guest's node or epoch had changed.
+ */
 export type Outcome = 'running' | 'done' | 'failed' | 'stale';

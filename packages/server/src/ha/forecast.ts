@@ -1,6 +1,6 @@
 /**
- * "What if this node fails now?": manager and agents of all nodes, as they are, on a simulated copy of the present state. Nothing of
- * the real cluster is touched.
+ * Predicts what would happen if a node failed now, by running the real manager and agent code on a simulated
+ * copy of the current state. The real cluster is not affected.
  */
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Configuration } from './configuration.ts';
@@ -27,7 +27,7 @@ export interface GuestForecast {
   readonly sid: string;
   readonly outcome: 'recovered' | 'waiting' | 'moved' | 'lost';
   readonly target?: string;
-  /** From the failure to the moment in which the guest runs. */
+  /** Time from the failure until the guest is running again. */
   readonly seconds?: number;
   readonly reason?: Text;
 }
@@ -35,11 +35,11 @@ export interface GuestForecast {
 export interface Forecast {
   readonly quorate: boolean;
   readonly guests: readonly GuestForecast[];
-  /** Part of their memory that the guests of each node may use afterwards. */
+  /** For each node, the memory allocated to its guests after recovery, as a fraction of the node's memory. */
   readonly memory: ReadonlyMap<string, number>;
 }
 
-/** Seconds in which what is under way settles, and those in which the others react. */
+/** Simulated time for ongoing operations to settle, and for the other nodes to react to the failure. */
 const settling = 3;
 const reaction = 90;
 
@@ -102,7 +102,7 @@ function memoryAfterwards(
   );
 }
 
-/** Why a guest of the failed node does not start elsewhere. */
+/** Returns a function that explains why a guest of the failed node is not started elsewhere. */
 function reasons(
   present: Present,
   status: ManagerStatus | undefined,

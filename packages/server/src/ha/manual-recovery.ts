@@ -1,6 +1,7 @@
 /**
- * Guests of a node that is gone go on here. Nothing but a person can know that it is powered off: a node that does not answer
- * may still run its guests, and two running copies destroy their disks.
+ * Moves the guests of a failed node to this node on an administrator's request. Only a human can confirm that
+ * the node is powered off. An unreachable node may still be running its guests, and two running copies would
+ * corrupt their disks.
  */
 import { connect } from 'node:net';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -21,16 +22,16 @@ import { seizeDisks } from '../guests/storage-fencing.ts';
 import { replicaAge } from '../replication/jobs.ts';
 import { adoptReplica } from '../replication/target/promote.ts';
 
-/** Milliseconds for a sign of life. */
+/** Timeout for the connection attempt that checks whether the node is still up. */
 const answerTime = 2000;
 
 export interface Recovery {
   readonly source: string;
-  /** All of the node's without it. */
+  /** VMIDs to recover. If undefined, all of the node's guests are recovered. */
   readonly only: ReadonlySet<number> | undefined;
 }
 
-/** What forbids it: the node is this one, has no guests, or answers. */
+/** Throws if the source node is this node, has no guests or still responds. */
 export async function demandRecoverable(services: GuestServices, { source }: Recovery): Promise<void> {
   const { store, settings } = services;
   if (source === settings.node)
@@ -51,7 +52,10 @@ export async function demandRecoverable(services: GuestServices, { source }: Rec
     );
 }
 
-/** Resolves to the VMIDs of the guests that belong to this node now; warns of each that has to stay. */
+/**
+ * Recovers the guests and returns the VMIDs that now belong to this node. Logs a warning for each guest that
+ * could not be recovered.
+ */
 export async function recoverGuests(
   services: GuestServices,
   recovery: Recovery,
@@ -69,7 +73,7 @@ export async function recoverGuests(
       await demandDisksHere(services, type, recovery.source, vmid);
       const age = replicaAge(store, vmid, settings.node, []);
       const move = { type, vmid, from: recovery.source, to: settings.node };
-      // What had locked it has ended with the node.
+      // Clear the guest's lock, because the task that held it ended when the node failed.
       await handOver(store, move, author, unlocked);
       await seizeDisks(services, type, vmid);
       await guestLock(services, type, vmid, context, () => adoptReplica(services, vmid, context));
@@ -96,7 +100,10 @@ function guestsOf({ store }: GuestServices, node: string): { type: GuestType; vm
     .sort((a, b) => a.vmid - b.vmid);
 }
 
-/** Disks on the machine that is gone cannot be had here. */
+/**
+ * Throws unless every disk is shared or replicated to this node and its storage is available here. The failed
+ * node's local disks are inaccessible.
+ */
 async function demandDisksHere(
   services: GuestServices,
   type: GuestType,

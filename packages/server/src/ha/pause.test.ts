@@ -24,7 +24,7 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 test('HA is disarmed for a trial, and armed again by whoever comes first', async () => {
   await status({});
-  // The manager's round.
+  // Simulate the HA manager processing the command.
   store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
   const host = { paths: { root }, store };
   await disarmHa(host, signal);

@@ -1,6 +1,7 @@
 /**
- * High availability while a node's network is on trial: a node that is cut off for a moment is not to be reset, nor its guests
- * started elsewhere. What this has disarmed it arms again, also after the worker or the daemon was killed.
+ * Disarms HA during a trial of a node's network config, so that a node that briefly loses its connection is
+ * not fenced and its guests are not started elsewhere. HA is always rearmed afterward, even if the worker or
+ * the daemon was killed.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,11 +21,14 @@ interface PauseHost {
   readonly store: ConfigStore;
 }
 
-/** Seconds that the manager has: it waits for guests that are being moved or recovered. */
+/**
+ * Time in seconds that the HA manager has to disarm. It first waits for guests that are being migrated or
+ * recovered.
+ */
 const patience = 60;
-/** Seconds after which the last status of a manager says nothing of the present. */
+/** Age in seconds after which the manager status is considered stale. */
 const managerSilence = 120;
-/** How often the daemon looks for something to arm again (ms). */
+/** Interval in ms at which the daemon checks whether HA needs to be rearmed. */
 const checkEvery = 10_000;
 
 const marker = ({ paths }: PauseHost): string => join(paths.root, 'ha-disarmed-for-network');
@@ -39,11 +43,14 @@ const request = (store: ConfigStore, command: CrmCommand): Promise<number> =>
     author: 'network trial',
   });
 
-/** Resolves when HA acts on nothing any more; at once where it is not in use. Rejects with RyokanError when it goes on. */
+/**
+ * Disarms HA and waits until the manager confirms. Resolves immediately if HA is not in use. Rejects with
+ * RyokanError if HA is not disarmed in time.
+ */
 export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<void> {
   const { store } = host;
   const status = readMembers(store) && statusOf(store);
-  // What users have disarmed they arm themselves. Without a manager nothing acts.
+  // If a user disarmed HA, rearming is up to that user. Without an active manager there is nothing to disarm.
   if (!status || status.disarm || Date.now() / 1000 - status.timestamp > managerSilence) return;
   writeFileSync(marker(host), '');
   await request(store, { kind: 'disarm', mode: 'freeze' });
@@ -60,16 +67,21 @@ export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<vo
   );
 }
 
-/** Arms HA again if `disarmHa` has disarmed it. Rejects without a quorum; the daemon tries again then. */
+/**
+ * Rearms HA if `disarmHa` disarmed it. Rejects if there is no quorum, in which case the daemon retries later.
+ */
 export async function armHa(host: PauseHost): Promise<void> {
   if (!existsSync(marker(host))) return;
   await request(host.store, { kind: 'arm' });
   rmSync(marker(host), { force: true });
 }
 
-/** The daemon's part. Returns the function that ends it. */
+/**
+ * Starts the daemon's periodic check that rearms HA if it was left disarmed. Returns a function that stops
+ * the check.
+ */
 export function keepHaArmed(host: PauseHost, log: Logger): () => void {
-  // A worker that has just disarmed HA is about to start the trial.
+  // Wait before rearming, because a worker that has just disarmed HA may not have started its trial yet.
   let idle = 0;
   const timer = setInterval(() => {
     if (!existsSync(marker(host)) || activeTrial(host)) idle = 0;

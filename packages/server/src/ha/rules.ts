@@ -1,4 +1,4 @@
-/** Rules of HA: which nodes a service may run on, and which services stay together or apart. */
+/** HA rules define which nodes a service may run on and which services must be kept together or apart. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import { isOn, type ServiceConfig } from './configuration.ts';
@@ -13,17 +13,17 @@ interface RuleBase {
 
 export interface NodeRule extends RuleBase {
   readonly type: 'node-affinity';
-  /** Priority by node; the highest available one is preferred. */
+  /** Priority by node. The available node with the highest priority is preferred. */
   readonly nodes: ReadonlyMap<string, number>;
-  /** Runs on no other node, even if none of these is available. */
+  /** If true, the services never run on other nodes, even if none of the listed nodes is available. */
   readonly strict: boolean;
-  /** negative: keeps away from these nodes. */
+  /** With 'negative', the services avoid the listed nodes. */
   readonly affinity: Affinity;
 }
 
 export interface ResourceRule extends RuleBase {
   readonly type: 'resource-affinity';
-  /** positive: all on the same node; negative: each on another one. */
+  /** With 'positive', all resources run on the same node. With 'negative', each runs on a different node. */
   readonly affinity: Affinity;
 }
 
@@ -50,7 +50,7 @@ export function ruleFrom(section: Section): Rule | undefined {
   return { ...base, type: section.type, affinity, strict, nodes: parseNodes(value('nodes') ?? '') };
 }
 
-/** A key without a value counts as on. */
+/** Returns whether a boolean option is enabled. A key without a value counts as enabled. */
 export const isSet = ({ lines }: Section, key: string): boolean =>
   lines.some(([name, text]) => name === key && (text === '' || isOn(text)));
 
@@ -58,7 +58,7 @@ export const resourcesOf = (section: Section): string[] => [
   ...new Set(splitList(sectionValue(section, 'resources') ?? '')),
 ];
 
-/** `n1:2,n2:1,n3` */
+/** Parses a node list with optional priorities, such as `n1:2,n2:1,n3`. */
 export function parseNodes(text: string): Map<string, number> {
   return new Map(
     splitList(text).map((entry) => {
@@ -68,7 +68,7 @@ export function parseNodes(text: string): Map<string, number> {
   );
 }
 
-/** Groups are the old form of rules about nodes: each one that has services counts as such a rule. */
+/** Converts legacy HA groups to node affinity rules, one for each group that has services. */
 export function groupsAsRules(groups: readonly Section[], services: readonly ServiceConfig[]): Rule[] {
   return groups.flatMap((section): Rule[] => {
     const resources = services.filter(({ group }) => group === section.id).map(({ sid }) => sid);

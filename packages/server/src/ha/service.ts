@@ -1,4 +1,7 @@
-/** High availability of this node: its view of the cluster, and the rounds of manager and agent. */
+/**
+ * The HA service of this node. Combines the node's view of the cluster with the control loops of the HA
+ * manager and agent.
+ */
 
 import type { Services } from '../guests/core/services.ts';
 import type { ResourceTable } from '../status/resources.ts';
@@ -15,8 +18,8 @@ export interface HighAvailability {
   readonly rounds: HaRounds;
   open(): Promise<void>;
   /**
-   * The machine is about to end: resolves to true as soon as HA no longer needs this node, to false after `patience` (ms). Undefined:
-   * it goes on, after all.
+   * Prepares for a host shutdown or reboot. Resolves to true once HA no longer needs this node, or to false
+   * after `timeoutMs`. Pass undefined as `ending` if the shutdown was canceled.
    */
   leave(ending: Exclude<Ending, 'daemon'> | undefined, patience: number): Promise<boolean>;
   close(): Promise<void>;
@@ -24,7 +27,7 @@ export interface HighAvailability {
 
 export interface HaSources {
   readonly resources: ResourceTable;
-  /** Whether another node answers. */
+  /** Returns true if the given node is reachable. */
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
 }
@@ -68,7 +71,7 @@ export function createHighAvailability(services: Services, sources: HaSources): 
   };
 }
 
-/** Sizes and use of all nodes and guests, as the lists show them. */
+/** Returns the CPU and memory capacity and usage of all nodes and guests, taken from the resource table. */
 function loadOf(resources: ResourceTable): Load {
   const amount = (cpu = 0, memory = 0) => ({ cpu, memory });
   const rows = resources.list();

@@ -1,8 +1,8 @@
-/** The state of a service in lists and status. */
+/** Computes the state of a service as displayed in lists and status output. */
 import type { ServiceConfig } from './configuration.ts';
 import type { ManagerStatus } from './status.ts';
 
-/** What the manager has ordered counts as done only when the agent says so. */
+/** An order from the manager is shown as completed only after the agent has confirmed it. */
 export function shownState(service: ServiceConfig, manager: ManagerStatus | undefined): string {
   const status = manager?.service_status[service.sid];
   if (service.state === 'ignored' || manager?.disarm?.mode === 'ignore') return 'ignored';

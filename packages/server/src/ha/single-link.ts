@@ -1,6 +1,7 @@
 /**
- * Where one network connects the nodes, its failure stops all HA guests: no node can prove that it may run them. High availability works
- * there only after somebody has accepted that.
+ * If the nodes are connected by a single network, its failure stops all HA guests, because no node can prove
+ * that it may keep running them. HA is only enabled in such a cluster after an administrator has accepted
+ * this risk.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -18,7 +19,7 @@ export async function acceptSingleLink(store: ConfigStore, author: string): Prom
   await store.commit([], [{ path: haPaths.singleLink, text: 'accepted\n' }], { author });
 }
 
-/** Throws 'state'. */
+/** Throws 'state' if the cluster has a single network and this has not been accepted. */
 export function demandSecondLink(store: Pick<ConfigStore, 'get'>): void {
   if (!hasOneLink(store) || store.get(haPaths.singleLink)) return;
   throw new RyokanError(

@@ -1,13 +1,18 @@
-/** What manager and agents write down: `ha/manager_status` and `nodes/<node>/lrm_status`, in the public JSON formats. */
+/**
+ * Types of the status documents that the manager and agents write, `ha/manager_status` and
+ * `nodes/<node>/lrm_status`. They use the JSON formats of Proxmox VE.
+ */
 
 export type NodeState = 'online' | 'maintenance' | 'unknown' | 'fence' | 'gone';
 
 /**
- * - queued: configured, not looked at by a manager yet (shown, never stored);
- * - request_start, request_start_balance: may be moved to a better node before it starts;
- * - fence: its node is being fenced; recovery: waits for a node that can run it;
- * - freeze: left as it is while its node restarts or HA is disarmed;
- * - ignored, disabled: as the user has configured it (shown; a disabled service is stopped).
+ * State of an HA service. The less obvious states are:
+ * - queued: Configured but not yet processed by a manager. This state is displayed but never stored.
+ * - request_start, request_start_balance: The service may be moved to a better node before it starts.
+ * - fence: The service's node is being fenced.
+ * - recovery: The service is waiting for a node that can run it.
+ * - freeze: The service is left untouched while its node restarts or HA is disarmed.
+ * - ignored, disabled: Displayed if the user configured this state. A disabled service is stopped.
  */
 export type ServiceState =
   | 'queued'
@@ -28,27 +33,42 @@ export type ServiceState =
 export interface ServiceStatus {
   readonly state: ServiceState;
   readonly node: string;
-  /** Of this order: the agent reports its result under the same ID. Changes with every change of state. */
+  /**
+   * ID of the current order, under which the agent reports its result. It changes with every state
+   * transition.
+   */
   readonly uid: string;
-  /** Where it moves to, in migrate and relocate. */
+  /** Target node in the migrate and relocate states. */
   readonly target?: string;
-  /** Seconds that a stop may take, in request_stop. */
+  /** Stop timeout in seconds in the request_stop state. */
   readonly timeout?: number;
-  /** A user's command that waits until the service is started or stopped: `['migrate', 'pve2']`, `['stop', '30']`. */
+  /**
+   * A user command that is deferred until the service is in the started or stopped state, such as
+   * `['migrate', 'pve2']` or `['stop', '30']`.
+   */
   readonly cmd?: readonly [command: 'migrate' | 'relocate' | 'stop', argument: string];
-  /** Whether the agent has reported it as running. */
+  /** Set if the agent has reported the service as running. */
   readonly running?: 1;
-  /** Nodes on which it has failed to start since it last ran. */
+  /** Nodes on which the service has failed to start since it last ran. */
   readonly failed_nodes?: readonly string[];
-  /** Where it was before its node went into maintenance; it returns there. */
+  /** Node that the service left for maintenance. The service returns there afterward. */
   readonly maintenance_node?: string;
 }
 
-/** Whether HA acts on nodes and services. Disarmed nodes are under no watchdog. */
+/**
+ * Present while HA is disarmed and does not act on nodes or services. No watchdog is active on disarmed
+ * nodes.
+ */
 export interface Disarm {
-  /** freeze: services stay as they are; ignore: users start and stop them as if there were no HA. */
+  /**
+   * With 'freeze', services keep their current state. With 'ignore', users start and stop them as if there
+   * were no HA.
+   */
   readonly mode: 'freeze' | 'ignore';
-  /** disarming: waits for services that are being fenced, recovered or moved, and for the agents. */
+  /**
+   * 'disarming' lasts until all fencing, recovery and moves have finished and the agents have released their
+   * protection.
+   */
   readonly state: 'disarming' | 'disarmed';
 }
 
@@ -58,7 +78,7 @@ export interface ManagerStatus {
   readonly timestamp: number;
   readonly node_status: Readonly<Record<string, NodeState>>;
   readonly service_status: Readonly<Record<string, ServiceStatus>>;
-  /** What users want of nodes. */
+  /** Maintenance requests from users, by node. */
   readonly node_request?: Readonly<Record<string, { readonly maintenance?: 1 }>>;
   readonly disarm?: Disarm;
 }
@@ -66,8 +86,11 @@ export interface ManagerStatus {
 export type AgentState = 'wait_for_agent_lock' | 'active' | 'lost_agent_lock' | 'maintenance';
 
 /**
- * What the agent does with its services: all as ordered; restart: leaves them running and wants them frozen; shutdown: stops
- * them and lets others take over; maintenance: waits until they have moved away.
+ * How the agent handles its services:
+ * - active: It follows the manager's orders.
+ * - restart: It leaves the services running and asks the manager to freeze them.
+ * - shutdown: It stops the services so that other nodes can take over.
+ * - maintenance: It waits until the services have moved away.
  */
 export type AgentMode = 'active' | 'restart' | 'shutdown' | 'maintenance';
 
@@ -75,7 +98,7 @@ export interface AgentStatus {
   readonly state: AgentState;
   readonly mode: AgentMode;
   readonly timestamp: number;
-  /** By uid of the order. exit_code 0: done. */
+  /** Results by the `uid` of the order. An `exit_code` of 0 means success. */
   readonly results: Readonly<Record<string, AgentResult>>;
 }
 

@@ -1,13 +1,16 @@
 /**
- * The folders below a node's data folder with their owners and modes: who may reach what is decided here.
- * docs/architecture.md has the picture, paths.ts the names.
+ * Defines the subdirectories of a node's data directory and the owners and modes that control access to them.
+ * See docs/architecture.md for an overview and paths.ts for the names.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ensureDir, type FolderOptions, type Owner } from './files.ts';
 import { dataPaths } from './paths.ts';
 
-/** Longest path of a Unix socket: sun_path of unix(7) without its closing zero. */
+/**
+ * Maximum length of a Unix socket path in bytes, which is the size of sun_path in unix(7) minus the
+ * terminating NUL.
+ */
 const socketPathLimit = 107;
 
 export interface ServiceUsers {
@@ -17,14 +20,14 @@ export interface ServiceUsers {
 
 const root: Owner = { uid: 0, gid: 0 };
 
-/** All folders in the order in which they are made. */
+/** Returns all directories in creation order. */
 export function dataFolders(
   dataDir: string,
   users: ServiceUsers,
 ): ReadonlyArray<readonly [string, FolderOptions]> {
   const paths = dataPaths(dataDir);
   return [
-    // Others may pass through to a path they know (images, sockets), but not look around.
+    // Other users may access paths that they know (images, sockets) but cannot list the directory.
     [paths.root, { mode: 0o711, owner: root }],
     [paths.pki, { mode: 0o700, owner: root }],
     [paths.storage, { mode: 0o755, owner: root }],
@@ -33,15 +36,19 @@ export function dataFolders(
     [paths.taskLogs, { mode: 0o700, owner: root }],
     [join(paths.log, 'qemu'), { mode: 0o700, owner: users.guest }],
     [paths.run, { mode: 0o711, owner: root }],
-    // LXC looks from inside a container whether it could pass through.
+    // LXC checks from inside the container that it can traverse this directory.
     [paths.lxcRun, { mode: 0o711, owner: root }],
     [join(paths.log, 'lxc'), { mode: 0o700, owner: root }],
-    // QEMU makes its own sockets and pid file here. By its user, not by a group: its only group may be that of /dev/kvm.
+    // QEMU creates its sockets and PID file here. Access is granted by user rather than group, because QEMU's
+    // only group may be that of /dev/kvm.
     [paths.qemuRun, { mode: 0o700, owner: users.guest }],
   ];
 }
 
-/** Makes the folders, mends modes and owners. Takes back what it made when it fails; returns what was made. */
+/**
+ * Creates the directories and corrects their modes and owners. Returns the newly created directories, or
+ * removes them on failure.
+ */
 export async function makeDataFolders(dataDir: string, users: ServiceUsers): Promise<string[]> {
   const made: string[] = [];
   try {
@@ -56,14 +63,14 @@ export async function makeDataFolders(dataDir: string, users: ServiceUsers): Pro
   return made;
 }
 
-/** Removes folders that makeDataFolders has just made, newest first. */
+/** Removes the directories that `makeDataFolders` created, in reverse order. */
 export async function removeFolders(made: readonly string[]): Promise<void> {
   for (const path of [...made].reverse()) await rm(path, { recursive: true, force: true });
 }
 
 /**
- * Undefined when every socket of this data folder fits into a socket address, else what is too long.
- * The longest is that of a guest with the highest VMID.
+ * Returns an error message if a socket path in this data directory could exceed the length limit, or
+ * undefined if all fit. The longest path is the serial socket of the highest possible VMID.
  */
 export function socketPathProblem(dataDir: string): string | undefined {
   const longest = join(dataPaths(dataDir).qemuRun, '999999999.serial0');

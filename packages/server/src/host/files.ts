@@ -1,4 +1,4 @@
-/** Files that are whole or not there: atomic writes, folders with mode and owner. */
+/** File system helpers for atomic writes and for directories with a given mode and owner. */
 import { chownSync, existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { chmod, open, rename, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -9,7 +9,7 @@ export interface Owner {
 }
 
 export interface WriteOptions {
-  /** Permission bits; default 0644. Set exactly, whatever the umask. */
+  /** Permission bits, applied regardless of the umask. Defaults to 0644. */
   readonly mode?: number;
   readonly owner?: Owner;
 }
@@ -17,8 +17,9 @@ export interface WriteOptions {
 let sequence = 0;
 
 /**
- * Replaces `path` by `data` so that a reader, and a machine after a power cut, sees the old or the new content and
- * never a part: writes beside it, syncs, renames, syncs the folder. The folder must exist.
+ * Atomically replaces the content of `path`. Readers see either the old or the new content, even after a
+ * power failure. Writes and syncs a temporary file, renames it and then syncs the directory, which must
+ * exist.
  */
 export async function writeFileAtomic(
   path: string,
@@ -28,7 +29,7 @@ export async function writeFileAtomic(
   const folder = dirname(path);
   const temporary = join(folder, `.${basename(path)}.${process.pid}.${++sequence}.tmp`);
   try {
-    // Mode 0600 while the content grows: a secret must not be readable for the time of the write.
+    // Use mode 0600 during the write, so that a secret is never temporarily readable.
     const file = await open(temporary, 'wx', 0o600);
     try {
       await file.writeFile(data);
@@ -46,7 +47,7 @@ export async function writeFileAtomic(
   await syncFolder(folder);
 }
 
-/** Makes the names in a folder durable (a rename, a new file, a removal). */
+/** Syncs a directory, making renames, creations and deletions in it durable. */
 export async function syncFolder(folder: string): Promise<void> {
   const handle = await open(folder, 'r');
   try {
@@ -57,14 +58,14 @@ export async function syncFolder(folder: string): Promise<void> {
 }
 
 export interface FolderOptions {
-  /** Permission bits; default 0755. */
+  /** Permission bits. Defaults to 0755. */
   readonly mode?: number;
   readonly owner?: Owner;
 }
 
 /**
- * Makes a folder with its parents, or gives an existing one this mode and owner. Returns the topmost folder that it
- * had to make, undefined when all were there: what an undo has to remove.
+ * Creates a directory and its parents if needed, then applies the mode and owner. Returns the topmost
+ * directory that was created, which a rollback has to remove, or undefined if all existed.
  */
 export async function ensureDir(path: string, options: FolderOptions = {}): Promise<string | undefined> {
   const mode = options.mode ?? 0o755;
@@ -77,7 +78,7 @@ export async function ensureDir(path: string, options: FolderOptions = {}): Prom
   return made;
 }
 
-/** The text of a file; undefined when there is none. Any other problem is thrown. */
+/** Returns the content of a file, or undefined if it does not exist. Throws on any other error. */
 export function readTextIfPresent(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');
@@ -87,13 +88,16 @@ export function readTextIfPresent(path: string): string | undefined {
   }
 }
 
-/** The system's code of an error (`ENOENT`), '' when it has none. */
+/** Returns the system error code, such as `ENOENT`, or '' if there is none. */
 export function errorCode(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   return typeof code === 'string' ? code : '';
 }
 
-/** Removes those files that are there. Where most are not, asking takes a fraction of the time that their errors would. */
+/**
+ * Removes the given files if they exist. Checking first is much faster than handling errors when most files
+ * are missing.
+ */
 export function removeFiles(paths: readonly string[]): void {
   for (const path of paths) if (existsSync(path)) rmSync(path, { force: true });
 }

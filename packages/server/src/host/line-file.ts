@@ -1,6 +1,7 @@
 /**
- * Pages of text files of any size: a page costs what it holds, not what the file holds. The first look at a large file counts
- * its lines in small pieces, between which others are served; later looks start from there.
+ * Reads pages of lines from text files of any size, at a cost proportional to the page rather than the file.
+ * The first read of a large file builds a line index in small chunks to avoid blocking the event loop. Later
+ * reads reuse the index.
  */
 import { closeSync, createReadStream, fstatSync, openSync, readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -9,27 +10,27 @@ import { errorCode } from './files.ts';
 
 export interface LinePage {
   readonly lines: string[];
-  /** Lines of the whole file. */
+  /** Number of lines in the whole file. */
   readonly total: number;
 }
 
-/** Bytes that are read at a time. */
+/** Read size in bytes. */
 const chunkSize = 256 * 1024;
-/** Bytes whose lines are counted in one go: about a millisecond. */
+/** Number of bytes indexed per step, which takes about a millisecond. */
 const countedAtOnce = 1024 * 1024;
-/** Most bytes of one page: what a person can read, and what fits into an answer. */
+/** Maximum page size. More would be too much for a user to read or for a response to carry. */
 const longestPage = 16 * 1024 * 1024;
-/** The index has the place of each line whose number is a multiple of this. */
+/** The index stores the offset of every Nth line. */
 const step = 1000;
-/** Indexes of large files that are kept. */
+/** Maximum number of cached line indexes. */
 const keptIndexes = 16;
 
-/** What is known of a file that only grows. */
+/** Line index of an append-only file. */
 interface LineIndex {
   readonly inode: number;
-  /** Offsets of the lines 0, `step`, 2 * `step`, … */
+  /** Byte offsets of lines 0, `step`, 2 * `step` and so on. */
   readonly marks: number[];
-  /** Complete lines before `counted`. */
+  /** Number of complete lines before the byte offset `counted`. */
   lines: number;
   counted: number;
 }
@@ -37,8 +38,8 @@ interface LineIndex {
 const indexes = new Map<string, LineIndex>();
 
 /**
- * Lines from number `start` (0 is the first) on, at most `limit`, all for 0. A page ends early at 16 MiB; the next one goes on from
- * there. A missing file has no lines.
+ * Returns up to `limit` lines from the zero-based line `start`. A `limit` of 0 means no limit. A page is cut
+ * off at 16 MiB, and the caller can request the rest as another page. A missing file counts as empty.
  */
 export async function readLines(path: string, start: number, limit: number): Promise<LinePage> {
   let file: FileHandle;
@@ -66,17 +67,17 @@ function pageOfText(text: string, start: number, limit: number): LinePage {
   return { lines: lines.slice(start, limit === 0 ? undefined : start + limit), total: lines.length };
 }
 
-/** Counts what has been added since the last look. */
+/** Returns the file's line index, extended to cover data appended since the last call. */
 async function indexOf(path: string, file: FileHandle, size: number, inode: number): Promise<LineIndex> {
   const known = indexes.get(path);
   const isSame = known !== undefined && known.inode === inode && known.counted <= size;
-  // Counted into a copy: two looks at the same time must not both add to one.
+  // Work on a copy, so that concurrent calls do not both extend the same index.
   const index: LineIndex = isSame
     ? { ...known, marks: [...known.marks] }
     : { inode, marks: [0], lines: 0, counted: 0 };
   const read = (buffer: Buffer, at: number): Promise<{ buffer: Buffer; bytesRead: number }> =>
     file.read(buffer, 0, Math.min(buffer.length, Math.max(0, size - at)), at);
-  // The next piece is read while this one is counted.
+  // Read the next chunk while scanning the current one.
   let next = read(Buffer.allocUnsafe(countedAtOnce), index.counted);
   let spare: Buffer = Buffer.allocUnsafe(countedAtOnce);
   for (let at = index.counted; ; ) {
@@ -111,12 +112,14 @@ async function linesFrom(
   const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(to - from), 0, to - from, from);
   const lines = buffer.toString('utf8', 0, bytesRead).split('\n');
   const rest = lines.pop() ?? '';
-  // A line that the page's end has cut off begins the next page, unless it is longer than a page.
+  // Leave a line cut off by the size limit for the next page, unless it is longer than a whole page.
   if (rest !== '' && (to === size || lines.length === 0)) lines.push(rest);
   return lines;
 }
 
-/** The offset behind the next `count` line ends from `from` on; `to` when there are fewer before it. */
+/**
+ * Returns the offset just past the next `count` newlines after `from`, or `to` if there are not that many.
+ */
 async function skipLines(file: FileHandle, from: number, to: number, count: number): Promise<number> {
   const buffer = Buffer.allocUnsafe(chunkSize);
   let left = count;
@@ -131,7 +134,10 @@ async function skipLines(file: FileHandle, from: number, to: number, count: numb
   return left > 0 ? to : from;
 }
 
-/** Calls back for each line of a file, in portions between which others are served. A missing file has none. */
+/**
+ * Calls `onLine` for each line of a file, reading in chunks to avoid blocking the event loop. A missing file
+ * counts as empty.
+ */
 export async function eachLine(path: string, onLine: (line: string) => void): Promise<void> {
   const decoder = new StringDecoder('utf8');
   let rest = '';
@@ -147,7 +153,10 @@ export async function eachLine(path: string, onLine: (line: string) => void): Pr
   if (rest !== '') onLine(rest);
 }
 
-/** The text of a file behind byte `from`, at most its last `limit` bytes; '' when there is none. */
+/**
+ * Returns a file's content after byte offset `from`, limited to the last `limit` bytes. Returns '' if the
+ * file is missing or has no such content.
+ */
 export function readTail(path: string, from: number, limit = 64 * 1024): string {
   let file: number;
   try {

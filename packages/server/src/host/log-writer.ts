@@ -1,27 +1,34 @@
 /**
- * Writes log lines to a file descriptor without ever throwing or waiting for a reader: a full disk or a stuck journal
- * costs log lines, never the process. Lost lines are counted, and the log says so as soon as it can be written again.
+ * Writes log lines to a file descriptor without throwing or blocking. A full disk or a stalled journal causes
+ * lost lines but never stops the process. The number of lost lines is logged as soon as writes succeed again.
  */
 import { fstatSync, write, writeSync } from 'node:fs';
 import { errorCode } from './files.ts';
 
 export interface LogWriter {
-  /** A complete line with its newline. */
+  /** Writes a complete line, which must include its newline. */
   write(line: string): void;
 }
 
-/** Bytes that wait for a slow reader (a pipe, the journal); later lines are counted as lost. */
+/**
+ * Maximum number of bytes buffered for a slow reader such as a pipe or the journal. Further lines are counted
+ * as lost.
+ */
 const maxWaiting = 1024 * 1024;
-/** Pause before a pipe that takes nothing is tried again (ms). */
+/** Delay before retrying a write to a full pipe, in ms. */
 const retryDelay = 100;
-/** A write that takes longer (ms) waits for a reader that is stuck. */
+/** A write that is pending for longer than this (ms) indicates a stalled reader. */
 const stuckAfter = 500;
-/** What a write that has begun gets to finish before the process ends (ms). */
+/** Time in ms that an in-flight write gets to complete at process exit. */
 const lastPause = 150;
 
-/** One for each descriptor and process: two would mix their lines. */
+/**
+ * Creates a log writer. Use only one per file descriptor and process, because two would interleave their
+ * output.
+ */
 export function createLogWriter(fd: number): LogWriter {
-  // A write to a regular file returns at once, with an error when the disk is full, and survives an abrupt end of the process.
+  // Write regular files synchronously. Such a write returns immediately, even on a full disk, and survives a
+  // crash of the process.
   return isRegularFile(fd) ? new FileWriter(fd) : new PipeWriter(fd);
 }
 
@@ -38,7 +45,7 @@ const lostLine = (lost: number): string =>
 
 class FileWriter implements LogWriter {
   #lost = 0;
-  /** The last write was cut off by a full disk: the next line begins on a line of its own. */
+  /** True if a full disk truncated the last write, so the next write must start with a newline. */
   #torn = false;
 
   constructor(private readonly fd: number) {}
@@ -64,7 +71,7 @@ class PipeWriter implements LogWriter {
   #size = 0;
   #lost = 0;
   #busy = false;
-  /** When the write began that goes on now. */
+  /** Start time of the in-flight write. */
   #since = 0;
 
   constructor(private readonly fd: number) {
@@ -110,15 +117,19 @@ class PipeWriter implements LogWriter {
     this.#send(this.#take());
   }
 
-  /** The last words before the process ends; not for a reader that is stuck, which would keep the process for ever. */
+  /**
+   * Flushes buffered lines at exit. Skipped if the reader is stalled, because the process would then hang
+   * forever.
+   */
   #writeRest(): void {
     if (this.#size === 0 || (this.#busy && performance.now() - this.#since > stuckAfter)) return;
-    // A thread is writing what came before; its end cannot be seen from here, and the lines must stay in order.
+    // An earlier write is still running on a pool thread. Its completion cannot be observed here, so sleep
+    // briefly to keep the lines in order.
     if (this.#busy) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lastPause);
     try {
       writeSync(this.fd, this.#take());
     } catch {
-      // Nobody can be told.
+      // There is nowhere left to report the error.
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The daemon's own log: one JSON line an event (pino), on a terminal one line to read. Never put secrets, tickets or
- * request bodies into it.
+ * The daemon's log, written as one JSON line per event (pino), or as human-readable output on a terminal.
+ * Never log secrets, tickets or request bodies.
  */
 import { type Logger, pino } from 'pino';
 import { createLogWriter, type LogWriter } from './log-writer.ts';
@@ -26,10 +26,13 @@ export function createLogger(name: string, level = process.env.RYOKAN_LOG_LEVEL 
   return pino(options, { write: (line) => void process.stdout.write(readableLine(line)) });
 }
 
-/** Words of pino's levels; ordinary events need none. */
+/** Prefixes for pino's log levels. Levels below warning have none. */
 const levelWords: Readonly<Record<number, string>> = { 40: 'warning: ', 50: 'error: ', 60: 'error: ' };
 
-/** `{"time":"2026-01-02T10:11:12.000Z","msg":"no","vmid":1}` as `2026-01-02 10:11:12Z no (vmid=1)`. */
+/**
+ * Formats a JSON log line for a terminal. For example,
+ * `{"time":"2026-01-02T10:11:12.000Z","msg":"no","vmid":1}` becomes `2026-01-02 10:11:12Z no (vmid=1)`.
+ */
 export function readableLine(line: string): string {
   const { level, time, name: _name, msg, reason, err, ...rest } = JSON.parse(line) as Record<string, unknown>;
   const parts = [msg, reason, messageOf(err)].filter((part) => part !== undefined);
@@ -44,17 +47,20 @@ export function readableLine(line: string): string {
   ].join('');
 }
 
-/** One line, and nothing that would command the terminal: some texts come from callers. */
+/**
+ * Formats a value as a single line without control characters, because some values come from untrusted
+ * clients.
+ */
 const wordOf = (value: unknown) =>
   (typeof value === 'string' ? value : JSON.stringify(value)).replace(/\p{Cc}+/gu, ' ');
 
-/** pino writes errors as objects with `message` and `stack`. */
+/** pino serializes errors as objects with `message` and `stack`. */
 function messageOf(error: unknown): unknown {
   return typeof error === 'object' && error !== null && 'message' in error ? error.message : error;
 }
 
 function stackOf(error: unknown): string | undefined {
   const stack = typeof error === 'object' && error !== null && 'stack' in error ? error.stack : undefined;
-  // The first line is the message again.
+  // Drop the first line, which repeats the message.
   return typeof stack === 'string' ? stack.split('\n').slice(1).join('\n') || undefined : undefined;
 }

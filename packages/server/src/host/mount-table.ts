@@ -1,16 +1,16 @@
-/** What is mounted where, from mountinfo (proc(5)), which also knows bind mounts. */
+/** Reads the mount table from mountinfo (proc(5)), which includes bind mounts. */
 import { readFile } from 'node:fs/promises';
 
 export interface Mount {
-  /** The part of the file system that shows here: `/`, or a folder or subvolume of it. */
+  /** Path within the file system that is mounted here. Either `/`, or a subdirectory or subvolume. */
   readonly root: string;
-  /** Where it is mounted. */
+  /** Mount point. */
   readonly point: string;
-  /** Of a file system on a device its path: `/dev/loop0`. */
+  /** Device path for a file system on a block device, such as `/dev/loop0`. */
   readonly source: string;
 }
 
-/** Mounts as a process sees them, in the order in which they were made. */
+/** Returns the mounts that a process sees, in mount order. */
 export async function readMounts(process: number | 'self' = 'self'): Promise<Mount[]> {
   const table = await readFile(`/proc/${process}/mountinfo`, 'utf8');
   return table.split('\n').flatMap((line) => {
@@ -23,7 +23,7 @@ export async function readMounts(process: number | 'self' = 'self'): Promise<Mou
   });
 }
 
-/** Blanks, tabs, line ends and backslashes stand as octal escapes. */
+/** Decodes the octal escapes that mountinfo uses for spaces, tabs, newlines and backslashes. */
 function unescapeField(field: string): string {
   return field.replace(/\\([0-7]{3})/g, (_, digits: string) =>
     String.fromCharCode(Number.parseInt(digits, 8)),

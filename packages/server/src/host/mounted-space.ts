@@ -1,9 +1,9 @@
-/** How much room there is where something is mounted, as a process sees it. */
+/** Reports the disk usage of a mount point as seen by a given process. */
 import { readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { readTextIfPresent } from './files.ts';
 
-/** Bytes. */
+/** All sizes are in bytes. */
 export interface MountedSpace {
   readonly total: number;
   readonly used: number;
@@ -11,8 +11,9 @@ export interface MountedSpace {
 }
 
 /**
- * `point` is a path as the process `pid` has it, at which something is mounted. A subvolume of btrfs with a limit counts
- * as a file system of that size; statfs(2) would tell of the whole pool. Undefined when the process is gone.
+ * Returns the usage of mount point `point` in the mount namespace of process `pid`, or undefined if the
+ * process has exited. A btrfs subvolume with a quota is reported with that size, whereas statfs(2) would
+ * report the whole pool.
  */
 export function mountedSpace(pid: number, point: string): MountedSpace | undefined {
   try {
@@ -28,7 +29,10 @@ export function mountedSpace(pid: number, point: string): MountedSpace | undefin
   }
 }
 
-/** What the kernel counts for the subvolume that is mounted at `point`; undefined for all else and without quotas. */
+/**
+ * Returns the quota usage and limit of the btrfs subvolume mounted at `point`. Returns undefined for other
+ * file systems or if quotas are disabled.
+ */
 function quotaGroup(mountinfo: string, point: string): { used: number; limit: number } | undefined {
   const line = mountinfo.split('\n').findLast((one) => one.split(' ')[4] === point);
   const [, device = '', options = ''] = / - btrfs (\S+) (\S+)$/.exec(line ?? '') ?? [];

@@ -1,4 +1,7 @@
-/** DATA/node.json: what `./ryokan up` was told, and settings that change while the node runs. */
+/**
+ * Reads and writes DATA/node.json, which holds the options given to `./ryokan up` and settings that change at
+ * runtime.
+ */
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { writeFileAtomic } from './files.ts';
@@ -9,24 +12,27 @@ export interface NodeSettings {
   readonly node: string;
   readonly listen: string;
   readonly port: number;
-  /** What runs the guests: `auto` is the result of the self-test. */
+  /** Accelerator for guests. `auto` uses the result of the self-test. */
   readonly accelerator: 'auto' | 'kvm' | 'tcg';
-  /** Name of the control group that holds those of its guests. */
+  /** Name of the parent cgroup of the node's guests. */
   readonly controlGroup: string;
-  /** Where the configuration appears as files; undefined: nowhere. */
+  /** Mount point of the config file system, or undefined to not mount it. */
   readonly configFolder?: string | undefined;
-  /** Identity or path of the watchdog that high availability uses; undefined: the best that the machine has. */
+  /** Identity or path of the watchdog for high availability. If undefined, the best available one is used. */
   readonly watchdog?: string | undefined;
-  /** Identity of the watchdog that has reset this machine in a test. */
+  /** Identity of the watchdog that successfully reset this machine in a test. */
   readonly testedWatchdog?: string | undefined;
-  /** npm packages in the folder `drivers` whose storage drivers the node loads. */
+  /** npm packages in the `drivers` directory from which the node loads storage drivers. */
   readonly storageDrivers?: readonly string[];
 }
 
-/** A node in the usual place shows its configuration where people look for it. */
+/** A node with the default data directory mounts its config at the standard Proxmox VE path. */
 const usualFolders = { data: '/var/lib/ryokan', config: '/etc/pve' };
 
-/** Whether the machine is this node's own: nodes in other folders run beside one, in tests and in ./ryokan lab. */
+/**
+ * Returns true if this node owns the machine. Nodes with a non-default data directory, as in tests and
+ * `./ryokan lab`, share the machine with other nodes.
+ */
 export const ownsMachine = ({ root }: DataPaths): boolean => root === usualFolders.data;
 
 export function readSettings(paths: DataPaths): NodeSettings {
@@ -45,13 +51,16 @@ export function readSettings(paths: DataPaths): NodeSettings {
   };
 }
 
-/** Changes some of the settings and leaves the rest of the file as it is. */
+/** Updates the given settings and preserves the rest of the file. */
 export async function changeSettings(paths: DataPaths, change: Partial<NodeSettings>): Promise<void> {
   const stored = JSON.parse(readFileSync(paths.nodeJson, 'utf8')) as Partial<NodeSettings>;
   await writeFileAtomic(paths.nodeJson, `${JSON.stringify({ ...stored, ...change }, null, 2)}\n`);
 }
 
-/** Where others reach the node: for a wildcard address the machine's first own one. */
+/**
+ * Returns the address at which clients reach the node. For a wildcard listen address, that is the machine's
+ * first non-loopback IPv4 address.
+ */
 export function nodeAddress({ listen }: Pick<NodeSettings, 'listen'>): string {
   if (listen !== '0.0.0.0' && listen !== '::') return listen;
   const own = Object.values(networkInterfaces())
@@ -60,5 +69,5 @@ export function nodeAddress({ listen }: Pick<NodeSettings, 'listen'>): string {
   return own ?? '127.0.0.1';
 }
 
-/** A name or an address as it stands in a URL. */
+/** Formats a host for use in a URL, adding brackets around IPv6 addresses. */
 export const urlHost = (host: string): string => (host.includes(':') ? `[${host}]` : host);

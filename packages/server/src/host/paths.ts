@@ -1,18 +1,18 @@
-/** Where everything of one node stands below its data folder; docs/architecture.md has the picture. */
+/** Paths inside a node's data directory. See docs/architecture.md for an overview. */
 import { join } from 'node:path';
 
 export interface DataPaths {
   readonly root: string;
   readonly configDb: string;
-  /** Copies of `configDb`, see config-store/backups.ts. */
+  /** Backups of `configDb`. See config-store/backups.ts. */
   readonly configBackups: string;
   readonly nodeDb: string;
-  /** The list of sessions that began on this node. */
+  /** Database of the sessions created on this node. */
   readonly sessionsDb: string;
-  /** Measurements of the node, its guests and storages. */
+  /** Metrics of the node, its guests and its storages. */
   readonly metricsDb: string;
   readonly nodeJson: string;
-  /** Room for the stores on a full disk, see space-reserve.ts. */
+  /** File that reserves space for the databases in case the disk fills up. See space-reserve.ts. */
   readonly reserve: string;
   readonly initialPassword: string;
   readonly pki: string;
@@ -26,7 +26,7 @@ export interface DataPaths {
   readonly gatewaySocket: string;
   readonly workerSocket: string;
   readonly ready: string;
-  /** Copies of the gateway's program and the Web UI, for its user to read. */
+  /** Copies of the gateway script and the Web UI that the gateway user can read. */
   readonly gatewayFiles: string;
   readonly qemuRun: string;
   readonly lxcRun: string;

@@ -1,27 +1,27 @@
 /**
- * Room for the node's own stores on a full disk. A file of fixed size lies in the data folder; the process that first finds no
- * space removes it and tries again, so that people can still log in, stop guests and delete things. The daemon makes it anew
- * once there is room.
+ * Reserves disk space for the node's databases with a fixed-size file in the data directory. The first
+ * process that runs out of space deletes the file and retries, so users can still log in, stop guests and
+ * delete data. The daemon recreates the file once there is enough free space.
  */
 import { statfsSync, statSync, unlinkSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { run } from './process/exec.ts';
 
-/** Bytes: hundreds of changes and task logs. */
+/** Size of the reserve in bytes, enough for hundreds of config changes and task logs. */
 export const reserveSize = 32 * 1024 * 1024;
-/** With fewer free bytes people are warned; with more the reserve is made anew. */
+/** Free space threshold. Below it users are warned, and above it a missing reserve is recreated. */
 export const littleSpace = 512 * 1024 * 1024;
-/** Between two looks at the free space (ms). */
+/** Interval between free space checks, in ms. */
 const lookEvery = 10_000;
 
 let reserve: string | undefined;
 
-/** Names the reserve of the data folder that this process works on. */
+/** Sets the path of the reserve file for this process. */
 export function useReserve(path: string): void {
   reserve = path;
 }
 
-/** Frees the reserve; false when there is none, so that trying again is of no use. */
+/** Deletes the reserve file. Returns false if there is none, in which case a retry is pointless. */
 export function releaseReserve(): boolean {
   if (reserve === undefined) return false;
   try {
@@ -32,7 +32,7 @@ export function releaseReserve(): boolean {
   }
 }
 
-/** Before a start: a node on a full disk begins with the reserve's room. Returns the free bytes. */
+/** Releases the reserve before startup if the disk is nearly full. Returns the number of free bytes. */
 export function makeRoom(folder: string, file: string): number {
   useReserve(file);
   const free = freeBytes(folder);
@@ -44,7 +44,10 @@ function freeBytes(folder: string): number {
   return bavail * bsize;
 }
 
-/** Runs `work`, and once more with the reserve's room when there was no space for it. `work` must be safe to repeat. */
+/**
+ * Runs `work`. If it fails because the disk is full, releases the reserve and retries once. `work` must be
+ * idempotent.
+ */
 export function withReserve<Result>(isFull: (error: unknown) => boolean, work: () => Result): Result {
   try {
     return work();
@@ -55,13 +58,13 @@ export function withReserve<Result>(isFull: (error: unknown) => boolean, work: (
 }
 
 export interface NodeSpace {
-  /** Bytes that are free for everybody on the data folder's file system. */
+  /** Bytes available to unprivileged users on the data directory's file system. */
   readonly free: number;
-  /** The reserve is in use: the disk is full, or was a moment ago. */
+  /** True if the reserve has been released, which means that the disk is or recently was full. */
   readonly onReserve: boolean;
 }
 
-/** Looks after the free space of the data folder, and keeps the reserve. */
+/** Monitors free space in the data directory and recreates the reserve. */
 export class SpaceWatch {
   #timer: NodeJS.Timeout | undefined;
   #current: NodeSpace = { free: Number.POSITIVE_INFINITY, onReserve: false };
@@ -101,7 +104,10 @@ function isPresent(file: string): boolean {
   return (statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0;
 }
 
-/** Renamed when it has its room, so that half a reserve is not taken for one. */
+/**
+ * Creates the reserve under a temporary name and renames it, so that a partial file is never mistaken for a
+ * complete one.
+ */
 async function makeReserve(file: string): Promise<boolean> {
   const next = `${file}.new`;
   try {

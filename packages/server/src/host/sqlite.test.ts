@@ -115,7 +115,7 @@ describe('statements', () => {
     database.exec(`INSERT INTO item VALUES ('a', 0), ('b', 0);
       CREATE TABLE label (item TEXT REFERENCES item DEFERRABLE INITIALLY DEFERRED)`);
     const update = database.prepare<[], [string]>('UPDATE item SET size = size + 1 RETURNING name');
-    // SQLite finds out at COMMIT that there is no such item.
+    // The foreign key is deferred, so SQLite detects the violation only at COMMIT.
     const dangling = database.prepare<[], [string]>("INSERT INTO label VALUES ('none') RETURNING item");
     for (const [index, way] of (['get', 'all', 'run'] as const).entries()) {
       update[way]();
@@ -159,7 +159,7 @@ describe('statements', () => {
     expect(() => insert.run('a\0b', 1)).toThrow('NUL');
     expect(() => insert.run('a', undefined as unknown as number)).toThrow('cannot be bound');
     expect(items()).toEqual([]);
-    // TypeScript lets this by only with a cast. There are bindings that abort the process.
+    // Passing a boolean requires a cast. Some SQLite bindings abort the process on it.
     insert.run('a', true as unknown as number);
     expect(items()).toEqual([['a', 1]]);
   });

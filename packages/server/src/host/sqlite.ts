@@ -1,17 +1,19 @@
 /**
- * SQLite for the rest of the server: a layer over the npm package `@photostructure/sqlite`, the only module that knows
- * it (docs/decisions/0001-sqlite-engine.md). The package has the API of node:sqlite, which can take its place.
+ * SQLite access for the server. This is the only module that imports `@photostructure/sqlite`
+ * (docs/decisions/0001-sqlite-engine.md). The package has the same API as node:sqlite, which could replace
+ * it.
  *
- * What differs from the plain package, and why:
- * - files are made with mode 0600, in WAL mode with synchronous=FULL: what COMMIT returned from survives a power cut;
- * - rows are tuples: they are smaller and faster than objects, and have types without a name for every column;
- * - the first row of a write is taken from all its rows: SQLite commits a write outside a transaction when its last
- *   row was fetched, and the package's `get` stops before, and says nothing when the commit then fails;
- * - a text with NUL is refused: the package would cut it off there without a word;
- * - use after `close` is refused here: a native statement points to a connection that may be gone by then.
+ * Differences from the plain package:
+ * - Files have mode 0600 and use WAL with synchronous=FULL, so a committed transaction survives a power
+ *   failure.
+ * - Rows are tuples, which are smaller and faster than objects and can be typed without naming every column.
+ * - `get` on a write fetches all rows. Outside a transaction, SQLite commits after the last row is fetched.
+ *   The package's `get` stops earlier and would hide a failed commit.
+ * - Strings that contain NUL are rejected, because the package would silently truncate them.
+ * - Use after `close` is rejected, because a native statement may point to a freed connection.
  *
- * Numbers come back exact up to 2^53 - 1, and reading a larger one throws. Beyond 2^31 they are bound as REAL, so give
- * columns the type INTEGER.
+ * Integers are exact up to 2^53 - 1, and reading a larger one throws. Values above 2^31 are bound as REAL, so
+ * declare such columns as INTEGER.
  */
 import { closeSync, constants, fsyncSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -28,46 +30,54 @@ import { withReserve } from './space-reserve.ts';
 
 export type SqlValue = string | number | bigint | Uint8Array | null;
 
-/** A prepared statement with the types of its parameters and of a row, both in the order of the SQL text. */
+/**
+ * A prepared statement, typed by its parameter and row tuples in the order in which they appear in the SQL.
+ */
 export interface SqliteStatement<Parameters extends readonly SqlValue[], Row extends readonly SqlValue[]> {
-  /** The first row; undefined when there is none. */
+  /** Returns the first row, or undefined if there is none. */
   get(...parameters: Parameters): Row | undefined;
   all(...parameters: Parameters): Row[];
-  /** For writes; returns how many rows were changed. */
+  /** Executes a write and returns the number of changed rows. */
   run(...parameters: Parameters): number;
 }
 
 export interface SqliteDatabase {
   readonly file: string;
-  /** Runs statements without parameters or results, separated by semicolons. */
+  /** Executes semicolon-separated statements that have no parameters or results. */
   exec(sql: string): void;
   prepare<Parameters extends readonly SqlValue[] = [], Row extends readonly SqlValue[] = []>(
     sql: string,
   ): SqliteStatement<Parameters, Row>;
   /**
-   * Runs `work` inside BEGIN IMMEDIATE … COMMIT; rolls back and throws on when `work` or COMMIT throws. On a full disk it runs
-   * a second time, with the room of the reserve.
+   * Runs `work` between BEGIN IMMEDIATE and COMMIT. Rolls back and rethrows if `work` or COMMIT throws. If
+   * the disk is full, releases the space reserve and runs `work` a second time.
    */
   transaction<Result>(work: () => Result): Result;
-  /** Copies the database as of one moment to a new file (mode 0600), in the background. */
+  /** Copies a consistent snapshot of the database to a new file (mode 0600) in the background. */
   backup(path: string): Promise<void>;
   /**
-   * Ends all use; may be called again. The file descriptors of a database with prepared statements stay open, without
-   * locks, until the garbage collector has taken those.
+   * Closes the database. Idempotent. If prepared statements exist, the file descriptors stay open, without
+   * locks, until the statements are garbage collected.
    */
   close(): void;
 }
 
 export interface SqliteOptions {
-  /** Milliseconds that a statement waits, blocking this process, for another one's lock. Default 5000. */
+  /**
+   * Time in ms that a statement blocks this process while waiting for another connection's lock. Defaults to
+   * 5000.
+   */
   readonly busyTimeout?: number;
-  /** Page cache of this connection in KiB. Default 512: the kernel's cache stands behind it, and memory is budgeted. */
+  /**
+   * Page cache size of this connection in KiB. The default is only 512, because memory is limited and the
+   * kernel caches the file as well.
+   */
   readonly cacheKiB?: number;
 }
 
 /**
- * Opens a database file, making it (mode 0600) if there is none. The folder must exist.
- * Throws RyokanError 'failed' when the file cannot be opened or is not a database.
+ * Opens a database file, creating it with mode 0600 if needed. The directory must exist. Throws RyokanError
+ * 'failed' if the file cannot be opened or is not a database.
  */
 export function openSqlite(file: string, options: SqliteOptions = {}): SqliteDatabase {
   try {
@@ -90,7 +100,7 @@ function open(file: string, options: SqliteOptions): SqliteDatabase {
 }
 
 function configure(native: DatabaseSyncInstance, cacheKiB: number): void {
-  // Reads the file's header, so what is no database shows here.
+  // This reads the file header, so a file that is not a database fails here.
   withBusyRetries(() => native.exec('PRAGMA journal_mode = WAL'));
   native.exec(
     `PRAGMA synchronous = FULL;
@@ -100,7 +110,7 @@ function configure(native: DatabaseSyncInstance, cacheKiB: number): void {
   );
 }
 
-/** SQLite's own texts for the errors that are told apart somewhere, in sqlite3_errmsg. */
+/** Maps sqlite3_errmsg messages to the error codes that callers distinguish. */
 const codesByText: readonly (readonly [text: RegExp, code: string])[] = [
   [/^database is locked/, 'SQLITE_BUSY'],
   [/^database table is locked/, 'SQLITE_LOCKED'],
@@ -111,8 +121,9 @@ const codesByText: readonly (readonly [text: RegExp, code: string])[] = [
 ];
 
 /**
- * The primary result code of an error by SQLite (`SQLITE_BUSY`, `SQLITE_FULL`, …; `SQLITE_ERROR` when it is not known);
- * undefined when the error is none of SQLite's. The package's `all` throws errors that have only the text.
+ * Returns the primary result code of a SQLite error, such as `SQLITE_BUSY`, or `SQLITE_ERROR` if it is
+ * unknown. Returns undefined for other errors. Falls back to matching the message, because errors from the
+ * package's `all` carry no result code.
  */
 export function sqliteCode(error: unknown): string | undefined {
   if (!(error instanceof Error && 'code' in error && error.code === 'ERR_SQLITE_ERROR')) return undefined;
@@ -120,13 +131,16 @@ export function sqliteCode(error: unknown): string | undefined {
   return codesByText.find(([text]) => text.test(error.message))?.[1] ?? 'SQLITE_ERROR';
 }
 
-/** Another connection holds the lock that was needed: the same again a little later may succeed. */
+/** Returns true if another connection holds a required lock, so a retry may succeed. */
 export function isBusy(error: unknown): boolean {
   const code = sqliteCode(error);
   return code === 'SQLITE_BUSY' || code === 'SQLITE_LOCKED';
 }
 
-/** There was no room on the disk; SQLite reports it as an error of reading and writing when its shared memory has none. */
+/**
+ * Returns true if the error may indicate a full disk. SQLite reports an I/O error when there is no space for
+ * its shared memory file.
+ */
 const isFull = (error: unknown): boolean =>
   errorCode(error) === 'ENOSPC' ||
   ['SQLITE_FULL', 'SQLITE_IOERR', 'SQLITE_CANTOPEN'].includes(sqliteCode(error) ?? '');
@@ -149,14 +163,14 @@ class Database implements SqliteDatabase {
   ): SqliteStatement<Parameters, Row> {
     const reads = /^\s*(select|values|pragma|explain)\b/i.test(sql);
     let statement: StatementSyncInstance | undefined;
-    /** Prepares at first use: a process rarely uses all statements of its stores. */
+    /** Prepares the statement lazily, because a process rarely uses all the statements of its stores. */
     const ready = (parameters: Parameters): StatementSyncInstance => {
       const native = this.#open();
       for (const value of parameters) refuseNul(value);
       statement ??= native.prepare(sql);
       return statement;
     };
-    // Inside a transaction it is for the transaction to begin again.
+    // Retry on a full disk only for standalone writes. A transaction is retried as a whole.
     const alone = <Result>(work: () => Result): Result =>
       reads || this.#open().isTransaction ? work() : withReserve(isFull, work);
     const all = (...parameters: Parameters): Row[] =>
@@ -181,7 +195,7 @@ class Database implements SqliteDatabase {
       native.exec('COMMIT');
       return result;
     } catch (error) {
-      // SQLite has rolled back by itself after some errors, such as a full disk.
+      // After some errors, such as a full disk, SQLite has already rolled back.
       if (native.isTransaction) native.exec('ROLLBACK');
       throw error;
     }
@@ -215,7 +229,10 @@ function refuseNul(value: SqlValue): void {
     );
 }
 
-/** Makes an empty file that only its owner can read, and the folder entry durable. SQLite gives -wal and -shm its mode. */
+/**
+ * Creates an empty file with mode 0600 and syncs its directory. SQLite gives the -wal and -shm files the same
+ * mode.
+ */
 function createFile(file: string): void {
   try {
     closeSync(openSync(file, constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY, 0o600));
@@ -232,8 +249,8 @@ function createFile(file: string): void {
 }
 
 /**
- * Switching a new file to WAL mode and recovering a WAL after a crash need exclusive locks, for which SQLite does not
- * always wait by itself when several processes open the file at once.
+ * Retries `work` while the database is busy. Switching to WAL mode and WAL recovery need exclusive locks, and
+ * SQLite does not always wait for them when several processes open the file at once.
  */
 function withBusyRetries(work: () => void): void {
   const deadline = Date.now() + 5000;

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import { expect, test, vi } from 'vitest';
 import { guarded, recordUnexpected, reportUnexpected, unexpectedErrors } from './unexpected-errors.ts';
 
-/** Runs a module in a process of its own. */
+/** Bundles a script and runs it in a separate process. */
 function runScript(input: string): { status: number | null; lines: string[] } {
   const options = ['--bundle', '--platform=node', '--format=esm'];
   const bundle = execFileSync('node_modules/.bin/esbuild', options, { input, encoding: 'utf8' });
@@ -49,7 +49,7 @@ test('a fault that repeats is counted each time and reported a bounded number of
   const before = unexpectedErrors().count;
   for (let i = 0; i < 1000; i++) recordUnexpected(new Error('again'), 'a timer');
   expect(unexpectedErrors().count).toBe(before + 1000);
-  // Two minutes may have been touched.
+  // The loop may span two one-minute windows.
   expect(report.mock.calls.length).toBeLessThanOrEqual(60);
 });
 

@@ -1,37 +1,45 @@
 /**
- * Exceptions that no code has expected, in processes that many users and guests share (docs/decisions/0013).
+ * Contains unexpected exceptions in processes that many users and guests share (docs/decisions/0013).
  *
- * Two layers: `guarded` around callbacks that serve one connection, so that an exception ends that connection; and
- * `keepServing` below everything, so that one in any other callback is recorded, ends the call that it belongs to, and
- * the process goes on.
+ * There are two layers. `guarded` wraps callbacks that serve one connection, so that an exception closes only
+ * that connection. `keepServing` catches exceptions from all other callbacks, records them and fails the call
+ * they belong to, while the process keeps running.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { messageOf } from '@ryokan/api/errors.ts';
 
 export interface UnexpectedErrors {
-  /** Since the process began. */
+  /** Number of unexpected errors since the process started. */
   readonly count: number;
   readonly last?: { readonly message: string; readonly where: string; readonly time: number };
 }
 
 export type UnexpectedErrorListener = (error: unknown, where: string) => void;
 
-/** Fully reported within one minute; the rest is only counted, so that a fault in a timer cannot fill the disk. */
+/**
+ * Maximum number of errors reported per minute. Further errors are only counted, so that a failing timer
+ * cannot fill the disk.
+ */
 const reportedPerMinute = 30;
 
-/** The call that a callback works for, wherever it was registered. */
+/** Tracks which call an async callback belongs to. */
 const calls = new AsyncLocalStorage<{ end: (error: unknown) => void }>();
-/** An exception that ends a call comes by there again. */
+/**
+ * Errors that are already recorded. An error that fails a call is seen again by that call's error handler and
+ * must not be counted twice.
+ */
 const recorded = new WeakSet<object>();
 
 let errors: UnexpectedErrors = { count: 0 };
 let listener: UnexpectedErrorListener | undefined;
 let minute = { number: 0, reported: 0 };
 
-/** How many there were, and the last one. */
+/** Returns the number of unexpected errors and the most recent one. */
 export const unexpectedErrors = (): UnexpectedErrors => errors;
 
-/** Counts an exception and reports it with its cause. `where` names what it has ended. Never throws. */
+/**
+ * Counts an error and reports it to the listener. `where` describes the operation that failed. Never throws.
+ */
 export function recordUnexpected(error: unknown, where: string): void {
   if (typeof error === 'object' && error !== null) {
     if (recorded.has(error)) return;
@@ -45,16 +53,18 @@ export function recordUnexpected(error: unknown, where: string): void {
   try {
     listener?.(error, where);
   } catch {
-    // A report that fails must not become the next exception.
+    // A failing reporter must not cause another exception.
   }
 }
 
-/** The writer of reports in this process. */
+/** Sets the listener that reports unexpected errors in this process. */
 export function reportUnexpected(onError: UnexpectedErrorListener): void {
   listener = onError;
 }
 
-/** From now on no exception in a callback ends this process. */
+/**
+ * Installs global handlers so that uncaught exceptions and unhandled rejections do not terminate the process.
+ */
 export function keepServing(): void {
   const handle = (where: string) => (error: unknown) => {
     recordUnexpected(error, where);
@@ -64,12 +74,18 @@ export function keepServing(): void {
   process.on('unhandledRejection', handle('a promise'));
 }
 
-/** Runs `work` for one caller. Should a callback throw that it has registered, `end` is called. */
+/**
+ * Runs `work` in the context of one call. If an async callback registered by `work` throws, `end` is called
+ * with the error.
+ */
 export function servingCall<Result>(end: (error: unknown) => void, work: () => Result): Result {
   return calls.run({ end }, work);
 }
 
-/** The same for work with a promise, which rejects then instead of staying open for ever. */
+/**
+ * Runs async `work` in the context of one call. If a callback registered by `work` throws, the returned
+ * promise rejects instead of staying pending forever.
+ */
 export async function untilFailure<Result>(work: () => Promise<Result>): Promise<Result> {
   const call = { end: (_error: unknown) => {} };
   const failure = new Promise<never>((_resolve, reject) => {
@@ -78,14 +94,14 @@ export async function untilFailure<Result>(work: () => Promise<Result>): Promise
   try {
     return await calls.run(call, () => Promise.race([work(), failure]));
   } finally {
-    // What it has opened for others, such as the connection to a guest, may fail much later.
+    // Shared resources that the call opened, such as a guest connection, can outlive it and fail much later.
     call.end = () => {};
   }
 }
 
 /**
- * `callback` for the events of one connection, stream or process: an exception in it is recorded, and `end` ends what
- * the event belongs to, nothing else.
+ * Wraps an event handler of a connection, stream or process. If the handler throws, the error is recorded and
+ * `end` is called to close only the affected resource.
  */
 export function guarded<Args extends readonly unknown[]>(
   where: string,

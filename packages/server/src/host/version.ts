@@ -1,6 +1,9 @@
-/** Version of the API that is spoken, and of the product. */
+/** API and product versions. */
 
-/** Clients compare `version` with what they know of Proxmox VE; `product` and `repoid` tell the truth. */
+/**
+ * `version` is the Proxmox VE version that clients check for compatibility. `product` and `repoid` identify
+ * the actual product.
+ */
 export const apiVersion = {
   version: '9.2.1',
   release: '9.2',

@@ -1,4 +1,7 @@
-/** What an import would make of a file, in the form of the API: asked of the parser process and put in terms of volumes. */
+/**
+ * Builds the API description of an import file. Queries the parser process and maps the disks that it finds
+ * to volume IDs.
+ */
 
 import { access } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
@@ -14,13 +17,16 @@ import type { ImportWarning, RecognisedDisk, RecognisedMachine } from './recogni
 export type ImportDescription = ResultOf<typeof importMetadata>;
 
 export interface ImportFile {
-  /** Where it is on this node. */
+  /** Path of the file on this node. */
   readonly path: string;
-  /** What import-from takes for it: a volume id, or a path of the host. */
+  /** Value to pass as `import-from`: a volume ID or a host path. */
   readonly source: string;
 }
 
-/** Rejects with 'unsupported' when the file is nothing that can be imported, and says why. */
+/**
+ * Describes the VM that importing the file would create. Throws 'unsupported', with the reason, if the file
+ * cannot be imported.
+ */
 export async function describeImport(file: ImportFile, signal: AbortSignal): Promise<ImportDescription> {
   const ending = extname(file.source).slice(1).toLowerCase();
   if (ending === 'ova' || ending === 'ovf') return describeMachine(ending, file, signal);
@@ -44,7 +50,7 @@ export async function describeImport(file: ImportFile, signal: AbortSignal): Pro
 
 interface ParsedMachine {
   readonly machine: RecognisedMachine;
-  /** OVA: what is in the archive. */
+  /** Names of the files in the archive. OVA only. */
   readonly files?: readonly string[];
   readonly hasManifest?: boolean;
 }
@@ -61,7 +67,7 @@ async function describeMachine(
   const disks: ImportDescription['disks'] = {};
   for (const [key, disk] of Object.entries(machine.disks)) {
     if (disk === 1 || disk.file === undefined) disks[key] = disk;
-    // A file of a storage is a volume only under a name that says its format.
+    // A file on a storage counts as a volume only if its extension identifies the format.
     else if (kind === 'ovf' && !file.source.startsWith('/') && !importableFormat(disk.file))
       warnings.push({ type: 'disk-unsupported', key, value: disk.file });
     else if (await isThere(kind, file, disk.file, parsed.files)) disks[key] = withSource(kind, file, disk);
@@ -85,14 +91,17 @@ async function isThere(
   inside: readonly string[] | undefined,
 ): Promise<boolean> {
   if (kind === 'ova') return inside?.includes(name) === true;
-  // basename: what came out of the parser never leads out of the folder.
+  // The name comes from the untrusted parser, so use `basename` to prevent path traversal.
   return access(join(dirname(file.path), basename(name))).then(
     () => true,
     () => false,
   );
 }
 
-/** A disk of an OVA stands inside of it, one of an OVF beside it. */
+/**
+ * Returns the disk with its source volume ID. OVA disks are inside the archive, and OVF disks are next to the
+ * descriptor.
+ */
 function withSource(kind: 'ova' | 'ovf', { source }: ImportFile, { file, size }: RecognisedDisk) {
   const folder = kind === 'ova' ? source : source.slice(0, source.lastIndexOf('/'));
   return { volid: `${folder}/${basename(file ?? '')}`, ...(size === undefined ? {} : { size }) };

@@ -1,4 +1,4 @@
-/** Controllers, disks and CD drives of an OVF descriptor, placed on the buses that a guest has. */
+/** Maps the controllers, disks and CD drives of an OVF descriptor to VM bus slots. */
 import { importableFormat, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { itemType, type OvfDisk, type OvfItem, type OvfMachine } from './ovf.ts';
 import type { RecognisedDisk } from './recognized.ts';
@@ -6,14 +6,14 @@ import type { Warnings } from './warnings.ts';
 
 type Bus = 'ide' | 'sata' | 'scsi' | 'virtio';
 
-/** Places of each bus. */
+/** Number of slots on each bus. */
 const places: Readonly<Record<Bus, number>> = { ide: 4, sata: 6, scsi: 31, virtio: 16 };
 
 interface Controller {
   readonly bus: Bus;
-  /** Place of its first device: the second IDE channel begins at ide2. */
+  /** Slot of the controller's first device. For example, the second IDE channel starts at ide2. */
   readonly base: number;
-  /** Value of `scsihw`, for SCSI. */
+  /** Value of `scsihw`. SCSI only. */
   readonly scsihw?: string;
 }
 
@@ -63,7 +63,7 @@ function controllersOf(items: readonly OvfItem[], warnings: Warnings): Map<strin
 function controllerOf(item: OvfItem, ideChannels: number, warnings: Warnings): Controller | undefined {
   const kind = item.subType.toLowerCase();
   if (item.type === itemType.ideController) {
-    // The address says which channel it is; some tools leave it out, and count.
+    // The address identifies the channel. Some tools omit it, so fall back to the order of the controllers.
     const channel = item.address === '0' || item.address === '1' ? Number(item.address) : ideChannels;
     return { bus: 'ide', base: Math.min(channel, 1) * 2 };
   }
@@ -89,14 +89,17 @@ function scsiModelOf({ subType, name }: OvfItem, warnings: Warnings): string {
   return 'lsi';
 }
 
-/** oVirt has no controllers for disks: the disk says its bus. */
+/**
+ * Derives the controller from the disk's `interface` attribute, because oVirt descriptors have no disk
+ * controllers.
+ */
 function controllerByInterface(machine: OvfMachine, item: OvfItem): Controller {
   const bus = referred(machine, item).disk?.interface?.toLowerCase();
   if (bus === 'virtio' || bus === 'ide' || bus === 'sata') return { bus, base: 0 };
   return { bus: 'scsi', base: 0, ...(bus === 'virtio_scsi' ? { scsihw: 'virtio-scsi-single' } : {}) };
 }
 
-/** A guest has one model of SCSI controllers: that of the first one with a drive. */
+/** Returns the model of the first SCSI controller that has a drive, because a VM supports only one model. */
 function scsiModel(machine: OvfMachine, controllers: ReadonlyMap<string, Controller>): string {
   for (const item of inOrder(machine.items)) {
     const model = (controllers.get(item.parent ?? '') ?? controllerByInterface(machine, item)).scsihw;
@@ -105,7 +108,7 @@ function scsiModel(machine: OvfMachine, controllers: ReadonlyMap<string, Control
   return 'lsi';
 }
 
-/** Disks and CD drives by controller and place, so that the first disk stays the first. */
+/** Returns the disks and CD drives sorted by controller and slot, so that the first disk remains first. */
 function inOrder(items: readonly OvfItem[]): OvfItem[] {
   const isDrive = ({ type }: OvfItem) =>
     type === itemType.disk || type === itemType.cdDrive || type === itemType.dvdDrive;
@@ -119,7 +122,10 @@ function inOrder(items: readonly OvfItem[]): OvfItem[] {
     );
 }
 
-/** The device's own place where the bus has it free, else the next free one; when the bus is full, one on SCSI. */
+/**
+ * Assigns a slot to a drive: its original slot if free, otherwise the next free one. Falls back to SCSI if
+ * the bus is full.
+ */
 function take({ bus, base }: Controller, item: OvfItem, taken: Set<string>): string {
   const wanted = bus === 'scsi' || bus === 'virtio' ? 0 : base + (item.addressOnParent ?? 0);
   const candidates = [
@@ -131,7 +137,10 @@ function take({ bus, base }: Controller, item: OvfItem, taken: Set<string>): str
   return key;
 }
 
-/** `ovf:/disk/vmdisk1` or `ovf:/file/file1`, also without scheme and slash; from oVirt `<group>/<disk>`. */
+/**
+ * Resolves an item's host resource. Accepts `ovf:/disk/vmdisk1` and `ovf:/file/file1`, with or without the
+ * scheme and leading slash, and oVirt's `<group>/<disk>`.
+ */
 function referred(machine: OvfMachine, item: OvfItem): { disk?: OvfDisk; href?: string } {
   const resource = item.hostResource ?? '';
   const [, kind, id = ''] = /^(?:ovf:)?\/{0,2}(disk|file)\/(.+)$/.exec(resource) ?? [];
@@ -166,7 +175,7 @@ function diskOf(machine: OvfMachine, item: OvfItem, warnings: Warnings): Recogni
   }
   const file = fileName(disk.file.href);
   const isReadable = !disk.hasParent && !disk.file.compressed && !disk.file.chunked;
-  // A name without an ending is judged by what is in the file.
+  // If the name has no extension, the format is detected from the file contents.
   if (!isReadable || file === undefined || (file.includes('.') && !importableFormat(file))) {
     warnings.add('disk-unsupported', name, disk.file.href);
     return undefined;
@@ -174,14 +183,20 @@ function diskOf(machine: OvfMachine, item: OvfItem, warnings: Warnings): Recogni
   return { file, ...size };
 }
 
-/** A file beside the descriptor: no other machine. Of folders below only the file's own name counts, as in an OVA. */
+/**
+ * Returns the base name of a relative file reference, or undefined for other references such as remote URLs.
+ * Subdirectories are ignored, as they are in an OVA.
+ */
 function fileName(href: string): string | undefined {
   const name = decodedName(href.replace(/^\.\//, ''));
   const parts = name.split('/');
   return parts.every(isPlainFileName) ? parts.at(-1) : undefined;
 }
 
-/** Some tools write names as they are, and not as the URLs that they should be. */
+/**
+ * URL-decodes a file reference. Some tools write names without encoding them, so invalid input is returned
+ * unchanged.
+ */
 function decodedName(href: string): string {
   try {
     return decodeURIComponent(href);

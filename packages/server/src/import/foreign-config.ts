@@ -1,4 +1,4 @@
-/** Taking over the configuration file of a guest that ran under Proxmox VE. */
+/** Imports a guest config file from Proxmox VE. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type ConfigProperties, parseConfigFile } from '../guests/core/config/config-file.ts';
@@ -11,15 +11,15 @@ import { allProperties, isVolumeKey } from '../guests/qemu/config-change.ts';
 import { namesVolume, parseDrive } from '../guests/qemu/drive-value.ts';
 
 export interface MissingVolume {
-  /** Configuration key that names it. */
+  /** Config key that references the volume. */
   readonly key: string;
   readonly volid: string;
 }
 
 /**
- * Enters the guest with this text: what is unknown here stays. A VM gets the hardware that it had. Rejects with 'failed'
- * and the line for a text that is no configuration, with 'parameter' for that of the other kind of guest, with 'exists'
- * when the VMID is taken. Gives the volumes that are not there (yet).
+ * Registers a guest from config text and returns the referenced volumes that do not exist yet. Unknown keys
+ * are preserved, and a VM keeps the virtual hardware that it had. Throws 'failed' with the line number if the
+ * text cannot be parsed, 'parameter' if it is for the other guest type, and 'exists' if the VMID is taken.
  */
 export async function importConfig(
   services: GuestServices,
@@ -28,11 +28,11 @@ export async function importConfig(
   given: string,
   author: string,
 ): Promise<MissingVolume[]> {
-  // An editor may have put a byte order mark in front.
+  // An editor may have prepended a byte order mark.
   const text = given.replace(/^\ufeff/, '');
   const file = parseConfigFile(text, `given for ${type === 'qemu' ? 'VM' : 'CT'} ${vmid}`);
   demandType(type, file.properties, vmid);
-  // What a failed copy leaves, or a file whose lines end in a way of their own.
+  // A config without settings indicates a failed copy or unusual line endings.
   if (Object.keys(file.properties).every((key) => key === 'description')) {
     throw new RyokanError(
       'parameter',
@@ -51,7 +51,8 @@ export async function importConfig(
   const stored = type === 'qemu' ? markForeignConfig(text) : text;
   await placeGuest(services.store, type, services.settings.node, vmid, stored, author);
   const { hookscript } = file.properties;
-  // Only root@pam enters configurations. A script that is not there yet is approved by setting the option again.
+  // Only root@pam can import configs, so the script counts as approved. If the script does not exist yet,
+  // root approves it later by setting the option again.
   if (hookscript !== undefined) await approveScript(services, hookscript).catch(() => {});
   const missing: MissingVolume[] = [];
   for (const volume of wanted.values()) {
@@ -60,7 +61,10 @@ export async function importConfig(
   return missing;
 }
 
-/** Every container has a root file system, and no VM has one. */
+/**
+ * Throws if the config is for the other guest type. Container configs always have `rootfs`, and VM configs
+ * never do.
+ */
 function demandType(type: GuestType, { rootfs }: ConfigProperties, vmid: number): void {
   const found: GuestType = rootfs === undefined ? 'qemu' : 'lxc';
   if (found === type) return;
@@ -77,7 +81,10 @@ function demandType(type: GuestType, { rootfs }: ConfigProperties, vmid: number)
   );
 }
 
-/** Undefined for a value that is not understood: it is kept all the same. */
+/**
+ * Returns the volume that a VM config key references. Returns undefined for an unparsable value, which is
+ * still kept in the config.
+ */
 function volumeOfVm(key: string, text: string): string | undefined {
   if (key === 'vmstate') return text;
   if (!isVolumeKey(key)) return undefined;

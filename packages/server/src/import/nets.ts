@@ -1,4 +1,4 @@
-/** Network devices of an OVF descriptor. */
+/** Converts the network devices of an OVF descriptor. */
 import { netModels } from '@ryokan/api/schema/qemu-net.ts';
 import { itemType, type OvfItem, type OvfMachine } from './ovf.ts';
 import type { RecognisedNet } from './recognized.ts';
@@ -6,7 +6,7 @@ import type { Warnings } from './warnings.ts';
 
 const mostNetDevices = 32;
 
-/** ResourceSubType of oVirt (VmInterfaceType). */
+/** NIC models by oVirt's ResourceSubType (VmInterfaceType). */
 const ovirtModels: Readonly<Record<string, string>> = { 0: 'rtl8139', 1: 'rtl8139', 2: 'e1000', 3: 'virtio' };
 
 export function netsOf(machine: OvfMachine, warnings: Warnings): Record<string, RecognisedNet> {
@@ -26,7 +26,7 @@ export function netsOf(machine: OvfMachine, warnings: Warnings): Record<string, 
 }
 
 function modelOf({ subType }: OvfItem, key: string, warnings: Warnings): string {
-  // VMware offers several: `VmxNet3 E1000`.
+  // VMware may list several models, such as `VmxNet3 E1000`.
   const kinds = subType.toLowerCase().split(/\s+/);
   for (const kind of kinds) {
     const model = netModels.find((one) => one === kind);
@@ -41,7 +41,10 @@ function modelOf({ subType }: OvfItem, key: string, warnings: Warnings): string 
   return 'e1000';
 }
 
-/** Six bytes in any notation; undefined for none, and for group addresses, which no network device may have. */
+/**
+ * Normalizes a MAC address from any common notation. Returns undefined for missing or invalid input, and for
+ * multicast addresses, which a NIC must not use.
+ */
 function macOf(text: string | undefined): string | undefined {
   const digits = text?.replace(/[:.-]/g, '').toUpperCase() ?? '';
   if (!/^[0-9A-F]{12}$/.test(digits) || /^0{12}$/.test(digits)) return undefined;

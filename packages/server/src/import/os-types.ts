@@ -1,27 +1,28 @@
 /**
- * Operating systems in the words of other platforms, as `ostype` of ours. Sources: guest identifiers of the vSphere
- * API, OS types of VirtualBox, values of CIM_OperatingSystem.OSType (DMTF).
+ * Maps the OS identifiers of other platforms to `ostype`. Sources: guest identifiers of the vSphere API, OS
+ * types of VirtualBox, and values of CIM_OperatingSystem.OSType (DMTF).
  */
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 
 export type OsType = NonNullable<QemuConfig['ostype']>;
 
-/** What a descriptor may say about the operating system. */
+/** OS information found in a descriptor. */
 export interface OsHints {
-  /** vSphere: `ubuntu64Guest`. */
+  /** vSphere guest identifier, such as `ubuntu64Guest`. */
   readonly vmware?: string | undefined;
-  /** VirtualBox: `Windows10_64`. */
+  /** VirtualBox OS type, such as `Windows10_64`. */
   readonly virtualBox?: string | undefined;
-  /** CIM number. */
+  /** Value of CIM_OperatingSystem.OSType. */
   readonly cim?: number | undefined;
-  /** For people: `Microsoft Windows Server 2019 (64-bit)`. */
+  /** Human-readable name, such as `Microsoft Windows Server 2019 (64-bit)`. */
   readonly description?: string | undefined;
 }
 
-/** Patterns over texts in lower case without blanks and punctuation; the first that fits wins. */
+/** Patterns matched against the lowercased hint with spaces and punctuation removed. The first match wins. */
 const byText: readonly (readonly [RegExp, OsType])[] = [
   [/windows(95|98|me|3x|31|nt)|win(95|98|me|31|nt)/, 'other'],
-  // "Next" of vSphere is the version after: 2019srvNext is Server 2022, 2022srvNext is Server 2025.
+  // In vSphere, "Next" means the following version: 2019srvNext is Server 2022, and 2022srvNext is Server
+  // 2025.
   [/windows(2019srvnext|2022|2025|11|12)|windowsserver(2022|2025)/, 'win11'],
   [/windows(9|10|2016|2019)|windowsserver(2016|2019|10)/, 'win10'],
   [/windows(8|2012)|windowsserver(8|2012)/, 'win8'],
@@ -31,7 +32,7 @@ const byText: readonly (readonly [RegExp, OsType])[] = [
   [/winnet|windows2003|windowsserver2003/, 'w2k3'],
   [/winxp|windowsxp/, 'wxp'],
   [/win2000|windows2000/, 'w2k'],
-  // A Windows that is not known yet is one of the newer ones.
+  // Assume that an unknown Windows version is a recent one.
   [/windowsserver|windows\d|windowsclient|^windows/, 'win11'],
   [/solaris|opensolaris|illumos/, 'solaris'],
   [/24xlinux|linux24|rhel[23](64)?guest|rhel[23]guest/, 'l24'],
@@ -41,7 +42,7 @@ const byText: readonly (readonly [RegExp, OsType])[] = [
   ],
 ];
 
-/** Numbers of CIM_OperatingSystem.OSType. */
+/** CIM_OperatingSystem.OSType values for each `ostype`. */
 const byCim: Readonly<Partial<Record<OsType, readonly number[]>>> = {
   w2k: [58],
   wxp: [67, 71, 72, 75],
@@ -59,11 +60,11 @@ function range(first: number, last: number): number[] {
   return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 }
 
-/** Undefined when none of the hints says anything that is known. */
+/** Returns the `ostype` for the hints, or undefined if no hint is recognized. */
 export function recogniseOs(hints: OsHints): OsType | undefined {
   for (const text of [hints.vmware, hints.virtualBox, hints.description]) {
     const plain = text?.toLowerCase().replace(/[^a-z0-9]/g, '');
-    // BSDs and the like are no Linux, whatever else their name contains.
+    // Skip BSDs and similar systems, whose names could otherwise match a Linux pattern.
     if (plain === undefined || plain === '' || /bsd|darwin|macos|dos$|os2|netware/.test(plain)) continue;
     const found = byText.find(([pattern]) => pattern.test(plain));
     if (found) return found[1];

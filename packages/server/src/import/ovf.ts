@@ -1,6 +1,7 @@
 /**
- * Reads an OVF descriptor (DSP0243, versions 0.9 to 2.x, and those of oVirt) into what it says, with nothing decided
- * yet: files, disks, networks and the items of the first virtual system.
+ * Parses an OVF descriptor (DSP0243 versions 0.9 to 2.x, and the oVirt dialect) into its files, disks,
+ * networks and the hardware items of the first virtual system. Mapping these to a VM config is a separate
+ * step.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -8,7 +9,10 @@ import { msg } from '@ryokan/api/text.ts';
 import type { OsHints } from './os-types.ts';
 import { child, children, childText, descendant, parseXml, type XmlElement } from './xml.ts';
 
-/** CIM_ResourceAllocationSettingData.ResourceType; sound cards are VirtualBox's own number. */
+/**
+ * Values of CIM_ResourceAllocationSettingData.ResourceType. The value for sound cards is specific to
+ * VirtualBox.
+ */
 export const itemType = {
   other: 1,
   processor: 3,
@@ -28,30 +32,30 @@ export const itemType = {
 } as const;
 
 export interface OvfFile {
-  /** As it stands in the descriptor: a file beside it, or a URL. */
+  /** File reference as written in the descriptor: a relative path or a URL. */
   readonly href: string;
   readonly compressed: boolean;
-  /** Cut into several files. */
+  /** True if the file is split into chunks. */
   readonly chunked: boolean;
 }
 
 export interface OvfDisk {
   readonly id: string;
-  /** Absent for an empty disk. */
+  /** Undefined for an empty disk. */
   readonly file?: OvfFile | undefined;
-  /** Bytes. */
+  /** Capacity in bytes. */
   readonly capacity?: number | undefined;
-  /** It holds only what differs from another disk. */
+  /** True for a delta disk, which stores only the differences from its parent. */
   readonly hasParent: boolean;
-  /** oVirt: the bus, `VirtIO_SCSI`. */
+  /** Bus name, such as `VirtIO_SCSI`. oVirt only. */
   readonly interface?: string | undefined;
 }
 
-/** One item of the virtual hardware: CIM_ResourceAllocationSettingData. */
+/** A virtual hardware item (CIM_ResourceAllocationSettingData). */
 export interface OvfItem {
   readonly type: number;
   readonly subType: string;
-  /** Name for people: `Hard Disk 1`. */
+  /** Display name, such as `Hard Disk 1`. */
   readonly name: string;
   readonly id: string;
   readonly parent?: string | undefined;
@@ -71,22 +75,25 @@ export interface OvfMachine {
   readonly items: readonly OvfItem[];
   readonly disks: ReadonlyMap<string, OvfDisk>;
   readonly files: ReadonlyMap<string, OvfFile>;
-  /** Settings beside the items: `firmware`, `bootOptions.efiSecureBootEnabled`, … */
+  /**
+   * Additional `Config` entries, such as `firmware` and `bootOptions.efiSecureBootEnabled`. Keys are
+   * lowercased.
+   */
   readonly settings: ReadonlyMap<string, string>;
-  /** What VirtualBox adds of its own. */
+  /** VirtualBox-specific extensions. */
   readonly virtualBox?: VirtualBoxMachine | undefined;
-  /** How many machines the descriptor has; only the first is read. */
+  /** Number of virtual systems in the descriptor. Only the first one is parsed. */
   readonly systems: number;
 }
 
 export interface VirtualBoxMachine {
   readonly efi: boolean;
   readonly tpm: boolean;
-  /** MAC addresses of the enabled network devices in their order. */
+  /** MAC addresses of the enabled network devices, in order. */
   readonly macs: readonly string[];
 }
 
-/** Throws RyokanError 'unsupported' for what is no descriptor of a machine. */
+/** Parses a descriptor. Throws RyokanError 'unsupported' if it does not describe a virtual machine. */
 export function parseOvf(source: string): OvfMachine {
   const envelope = parseXml(source);
   const systems = systemsOf(envelope);
@@ -117,7 +124,10 @@ export function parseOvf(source: string): OvfMachine {
   };
 }
 
-/** Version 0.9 calls a system `Content`; a collection may hold collections. */
+/**
+ * Returns all virtual systems, including those in nested collections. OVF 0.9 uses the element name
+ * `Content`.
+ */
 function systemsOf(element: XmlElement): XmlElement[] {
   return element.children.flatMap((one) => {
     if (one.name === 'VirtualSystem' || one.name === 'Content') return [one];
@@ -126,8 +136,8 @@ function systemsOf(element: XmlElement): XmlElement[] {
 }
 
 /**
- * The section of an envelope or a system: an element of that name, or in version 0.9 and from oVirt
- * `<Section xsi:type="ovf:DiskSection_Type">`.
+ * Finds a section of an envelope or system. It is either an element with that name or, in OVF 0.9 and oVirt,
+ * an element such as `<Section xsi:type="ovf:DiskSection_Type">`.
  */
 function section(element: XmlElement | undefined, name: string): XmlElement | undefined {
   const type = new RegExp(`(?:^|:)${name}(?:_Type)?$`);
@@ -137,7 +147,10 @@ function section(element: XmlElement | undefined, name: string): XmlElement | un
   );
 }
 
-/** Values that somebody may set when the machine is installed, with their defaults: `class.key.instance`. */
+/**
+ * Returns the default values of the properties that a user can set at deployment, keyed by
+ * `class.key.instance`.
+ */
 function propertiesOf(envelope: XmlElement, systems: readonly XmlElement[]): Map<string, string> {
   const values = new Map<string, string>();
   for (const product of [envelope, ...systems].flatMap((one) => children(one, 'ProductSection'))) {
@@ -177,11 +190,11 @@ function disksOf(
         id,
         {
           id,
-          // oVirt refers to a file by its path.
+          // oVirt references a file by its path.
           file:
             files.get(reference) ?? [...files.values()].find(({ href }) => href !== '' && href === reference),
           capacity: capacityOf(attributes, properties),
-          // oVirt writes an empty one for a disk that rests on no other.
+          // oVirt writes an empty `parentRef` for a disk without a parent.
           hasParent: (attributes.get('parentRef') ?? '') !== '',
           interface: attributes.get('disk-interface'),
         },
@@ -191,7 +204,10 @@ function disksOf(
   return new Map(disks);
 }
 
-/** Bytes. The number may be that of a property, `${disk.size}`; export domains of oVirt have `size` in GiB instead. */
+/**
+ * Returns the disk capacity in bytes. The value may reference a property, such as `${disk.size}`. oVirt
+ * export domains use a `size` attribute in GiB instead.
+ */
 function capacityOf(
   attributes: ReadonlyMap<string, string>,
   properties: ReadonlyMap<string, string>,
@@ -217,7 +233,10 @@ function osOf(system: XmlElement): OsHints {
   };
 }
 
-/** Items may belong to one of several sizes of the machine; the one marked as default counts, else the first. */
+/**
+ * Returns the ID of the default deployment configuration, or else of the first one. A descriptor can offer
+ * several machine sizes, each with its own items.
+ */
 function defaultConfiguration(envelope: XmlElement): string | undefined {
   const all = children(child(envelope, 'DeploymentOptionSection'), 'Configuration');
   const chosen = all.find((one) => one.attributes.get('default') === 'true') ?? all[0];
@@ -232,7 +251,7 @@ function itemsOf(hardware: XmlElement, configuration: string | undefined): OvfIt
   for (const element of items) {
     const wanted = element.attributes.get('configuration');
     const bound = element.attributes.get('bound');
-    // With a bound an item is no device, but a limit to another one of the same id.
+    // An item with `bound` is not a device. It sets a limit for another item with the same ID.
     if (bound === 'min' || bound === 'max') continue;
     if (wanted && !wanted.split(/\s+/).includes(configuration ?? '')) continue;
     const item = itemOf(element);
@@ -278,7 +297,10 @@ function numberOf(text: string | undefined): number | undefined {
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** Bytes of a unit: `byte * 2^20` of newer documents, `MegaBytes` of older ones. */
+/**
+ * Returns the number of bytes in an allocation unit, such as `byte * 2^20` in newer descriptors or
+ * `MegaBytes` in older ones.
+ */
 export function unitBytes(units: string): number | undefined {
   const plain = units.toLowerCase().replace(/\s+/g, '');
   const [, base, exponent] = /^bytes?(?:\*(\d+)\^(\d+))?$/.exec(plain) ?? [];

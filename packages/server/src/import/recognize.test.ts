@@ -1,4 +1,7 @@
-/** Descriptors in the manner of other platforms against what is made of them: test/fixtures/ovf/<case>.ovf and .json. */
+/**
+ * Golden tests for descriptors in the style of other platforms. The input is test/fixtures/ovf/<case>.ovf,
+ * and the expected result is the matching .json file.
+ */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

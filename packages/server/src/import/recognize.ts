@@ -1,4 +1,4 @@
-/** Turns what an OVF descriptor says into the configuration of a guest, and into warnings about what cannot be kept. */
+/** Converts a parsed OVF descriptor to a VM config, with warnings for anything that cannot be imported. */
 import { placeDrives } from './drives.ts';
 import { netsOf } from './nets.ts';
 import { recogniseOs } from './os-types.ts';
@@ -6,7 +6,10 @@ import { itemType, type OvfItem, type OvfMachine, unitBytes } from './ovf.ts';
 import type { RecognisedMachine } from './recognized.ts';
 import { Warnings } from './warnings.ts';
 
-/** Items that every guest has anyway, or that only their platform needs: nothing is lost without them. */
+/**
+ * Matches devices that can be dropped without a warning, because every VM has them anyway or only the source
+ * platform needs them.
+ */
 const needless =
   /vmci|video|graphic|svga|vga|hpet|keyboard|mouse|pointing|usb|precisionclock|balloon|virtio-s|spice|vnc|console|rng/i;
 
@@ -32,7 +35,7 @@ export function recogniseMachine(machine: OvfMachine): RecognisedMachine {
   };
 }
 
-/** Letters that Unicode does not take apart into a Latin one and an accent. */
+/** ASCII replacements for letters that Unicode does not decompose into a base letter and an accent. */
 const ligatures: Readonly<Record<string, string>> = {
   ß: 'ss',
   æ: 'ae',
@@ -47,10 +50,10 @@ const ligatures: Readonly<Record<string, string>> = {
   Ł: 'L',
 };
 
-/** A host name out of any text; the notes as they are, at most 8 KiB. */
+/** Returns the VM name, sanitized to a valid host name, and the description, truncated to 8 KiB. */
 function identityOf({ name, annotation }: OvfMachine, warnings: Warnings): Record<string, string> {
   for (const [key, text] of Object.entries({ name, description: annotation })) {
-    // The descriptor was in another code page than it says.
+    // A replacement character means that the descriptor's actual encoding differs from the declared one.
     if (text?.includes('\ufffd')) warnings.add('value-not-recognised', key, text);
   }
   const label = (name ?? '')
@@ -130,7 +133,7 @@ function firmwareOf({ settings, virtualBox, items }: OvfMachine, warnings: Warni
 
 const isTpm = (item: OvfItem): boolean => item.type === itemType.other && /tpm/i.test(item.subType);
 
-/** Controllers, disks and network devices are looked at elsewhere. */
+/** Item types that other functions handle: CPU, memory, controllers, drives and network devices. */
 const placed: readonly number[] = [
   itemType.processor,
   itemType.memory,
@@ -143,7 +146,10 @@ const placed: readonly number[] = [
 ];
 const mostSerialPorts = 4;
 
-/** Serial ports and sound; the rest becomes warnings. */
+/**
+ * Returns the config for serial ports and sound. Adds a warning for each remaining device that is not
+ * imported.
+ */
 function portsOf({ items }: OvfMachine, warnings: Warnings): Record<string, string> {
   const config: Record<string, string> = {};
   let serial = 0;
@@ -168,10 +174,10 @@ const isSound = (item: OvfItem): boolean =>
 const isNeedless = (item: OvfItem): boolean =>
   item.type === itemType.usbController ||
   item.type === itemType.graphics ||
-  // oVirt numbers what CIM has no number for with 0, and its displays with 20.
+  // oVirt uses type 0 for devices that have no CIM type, and type 20 for displays.
   ([itemType.other, 0, itemType.otherStorage].includes(item.type) &&
     needless.test(`${item.subType} ${item.name}`));
 
-/** SATA and NVMe controllers have no number of their own. */
+/** SATA and NVMe controllers have no dedicated resource type, so they are identified by subtype. */
 export const isDiskController = (item: OvfItem): boolean =>
   item.type === itemType.otherStorage && /ahci|sata|nvme|virtio/i.test(item.subType);

@@ -1,6 +1,6 @@
-/** What an import has made of a description of a machine: the form in which the parser process hands it on. */
+/** Types for the machine description that the import parser process returns. */
 
-/** Kinds of warnings: those of the public API first, then ours. */
+/** Warning types. Those of the public API come first, followed by Ryokan's additions. */
 export const importWarnings = [
   'cdrom-image-ignored',
   'efi-state-lost',
@@ -25,32 +25,32 @@ export type ImportWarningType = (typeof importWarnings)[number];
 
 export interface ImportWarning {
   readonly type: ImportWarningType;
-  /** Configuration key or name of what it is about. */
+  /** Config key or name of the affected item. */
   readonly key?: string;
   readonly value?: string;
 }
 
 export interface RecognisedDisk {
-  /** File beside the descriptor; absent for an empty disk. */
+  /** Name of the image file next to the descriptor. Undefined for an empty disk. */
   readonly file?: string;
-  /** Bytes that the guest sees, as the descriptor says. */
+  /** Virtual size in bytes, according to the descriptor. */
   readonly size?: number;
 }
 
 export interface RecognisedNet {
   readonly model: string;
   readonly macaddr?: string;
-  /** What the network device was connected to there. */
+  /** Network that the device was connected to on the source platform. */
   readonly network?: string;
 }
 
 export interface RecognisedMachine {
-  /** Configuration keys and values, ready for a create call. */
+  /** Config keys and values that can be passed to a create request. */
   readonly config: Readonly<Record<string, string | number>>;
-  /** By configuration key; `1` for a state volume that is made anew (efidisk0, tpmstate0). */
+  /** Disks by config key. `1` marks a state volume that must be newly created (efidisk0, tpmstate0). */
   readonly disks: Readonly<Record<string, RecognisedDisk | 1>>;
   readonly nets: Readonly<Record<string, RecognisedNet>>;
-  /** The firmware checks signatures: its variables start with the usual keys. */
+  /** True if Secure Boot is enabled. The EFI variables are then initialized with the standard keys. */
   readonly secureBoot: boolean;
   readonly warnings: readonly ImportWarning[];
 }

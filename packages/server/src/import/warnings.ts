@@ -1,9 +1,11 @@
-/** Collects what an import cannot keep. */
+/** Collects warnings about anything that an import cannot preserve. */
 import type { ImportWarning, ImportWarningType } from './recognized.ts';
 
 export class Warnings {
   readonly all: ImportWarning[] = [];
-  /** Texts of the descriptor are cut: they are shown to people. */
+  /**
+   * Adds a warning. Strings from the descriptor are sanitized and truncated because they are shown to users.
+   */
   add(type: ImportWarningType, key?: string, value?: string): void {
     const cut = (text: string) => text.replace(/\p{C}/gu, ' ').slice(0, 120);
     this.all.push({

@@ -1,7 +1,7 @@
 /**
- * OVF descriptors as a tree. The parser is strict and knows no entities beyond XML's own five; a document type
- * declaration is refused all the same, and there are limits to size, depth and number. Namespaces are cut off: no two
- * of OVF share a name here.
+ * Parses OVF descriptors into an element tree. The parser is strict and knows only the five predefined XML
+ * entities. It also rejects document type declarations and limits the document size, nesting depth and number
+ * of elements. Namespace prefixes are stripped, because the OVF names used here do not collide.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -9,16 +9,16 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { SaxesParser } from 'saxes';
 
 export interface XmlElement {
-  /** Local name, without prefix. */
+  /** Local name, without the namespace prefix. */
   readonly name: string;
-  /** By local name. */
+  /** Attribute values by local name. */
   readonly attributes: ReadonlyMap<string, string>;
   readonly children: readonly XmlElement[];
-  /** The text directly inside, blanks around it cut off. */
+  /** Direct text content, trimmed. */
   readonly text: string;
 }
 
-/** Bytes of the largest descriptor that is read; those of real machines have some 20 KiB. */
+/** Maximum descriptor size. Real descriptors are about 20 KiB. */
 export const longestDocument = 1024 * 1024;
 const deepest = 100;
 const mostElements = 20_000;
@@ -31,7 +31,10 @@ interface Open {
   text: string;
 }
 
-/** The document element. Throws RyokanError 'unsupported' with the line of what is wrong. */
+/**
+ * Parses a document and returns its root element. Throws RyokanError 'unsupported' with the line number of
+ * the problem.
+ */
 export function parseXml(source: string): XmlElement {
   const parser = new SaxesParser();
   const wrong = (problem: AnyText) =>
@@ -78,28 +81,28 @@ export function parseXml(source: string): XmlElement {
     else root = element;
   });
   parser.write(source).close();
-  // A document without an element was an error above.
+  // The parser has already thrown if there is no root element.
   return root as unknown as XmlElement;
 }
 
 const localName = (name: string): string => name.slice(name.indexOf(':') + 1);
 
-/** First child of that name. */
+/** Returns the first child with the given name. */
 export function child(element: XmlElement | undefined, name: string): XmlElement | undefined {
   return element?.children.find((one) => one.name === name);
 }
 
-/** All children of that name. */
+/** Returns all children with the given name. */
 export function children(element: XmlElement | undefined, name: string): XmlElement[] {
   return element?.children.filter((one) => one.name === name) ?? [];
 }
 
-/** Text of the first child of that name, when there is some. */
+/** Returns the text of the first child with the given name, or undefined if it is missing or empty. */
 export function childText(element: XmlElement | undefined, name: string): string | undefined {
   return child(element, name)?.text || undefined;
 }
 
-/** The first element of that name anywhere below. */
+/** Returns the first descendant with the given name, searching depth-first. */
 export function descendant(element: XmlElement | undefined, name: string): XmlElement | undefined {
   for (const one of element?.children ?? []) {
     const found = one.name === name ? one : descendant(one, name);

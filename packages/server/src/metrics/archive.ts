@@ -1,6 +1,7 @@
 /**
- * metrics.db: measurements that outlive the daemon. A point is written when its step is over, the unfinished ones at the end,
- * so that a guest costs some fifty small writes a day. A killed daemon loses what it has measured since.
+ * Persists metrics in metrics.db. A point is written when its interval ends, and unfinished points are
+ * written at shutdown, which amounts to about 50 small writes per guest per day. If the daemon is killed,
+ * unwritten points are lost.
  */
 import { openSqlite, type SqliteDatabase } from '../host/sqlite.ts';
 import { frames, type Point, type SeriesArchive, type Timeframe } from './series.ts';
@@ -12,14 +13,14 @@ export class MetricsArchive {
 
   constructor(file: string) {
     this.db = openSqlite(file, { cacheKiB: 256 });
-    // Measurements are worth no wait for the disk.
+    // Metrics are not important enough to wait for fsync.
     this.db.exec(`PRAGMA synchronous = OFF;
       CREATE TABLE IF NOT EXISTS points (series TEXT NOT NULL, frame TEXT NOT NULL, time INTEGER NOT NULL,
         count INTEGER NOT NULL, sum TEXT NOT NULL, max TEXT NOT NULL, PRIMARY KEY (series, frame, time))
         STRICT, WITHOUT ROWID;`);
   }
 
-  /** `name`: `node`, `guest/100`, `storage/local`. */
+  /** Returns the archive of one series, such as `node`, `guest/100` or `storage/local`. */
   series(name: string): SeriesArchive {
     return {
       load: () => this.load(name),

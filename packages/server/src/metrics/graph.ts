@@ -1,4 +1,4 @@
-/** Measurements as a picture, drawn by rrdtool(1) from a file that lives only as long as that takes. */
+/** Renders metrics as an image with rrdtool(1), using a temporary RRD file. */
 
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,21 +9,24 @@ import { ExecError, run } from '../host/process/exec.ts';
 import { frames, type Timeframe } from './series.ts';
 
 export interface GraphRequest {
-  /** As Series.read gives them. */
+  /** Points as returned by `Series.read`. */
   readonly points: readonly Readonly<Record<string, number>>[];
   readonly timeframe: Timeframe;
-  /** Names of measurements, at least one. */
+  /** Names of the metrics to plot. Must not be empty. */
   readonly sources: readonly string[];
-  /** Where the picture is put; an older one is replaced. */
+  /** Output path of the image. An existing file is replaced. */
   readonly file: string;
-  /** Folder for what is needed meanwhile. */
+  /** Directory for temporary files. */
   readonly scratch: string;
 }
 
-/** In the order of the sources; told apart also by who does not see red and green differently. */
+/** Line colors in the order of the sources. The palette is safe for red-green color blindness. */
 const colours = ['0072b2', 'd55e00', '009e73', 'cc79a7', 'e69f00', '56b4e9'];
 
-/** Rejects with ParameterError for a source that is never measured, RyokanError 'unsupported' without rrdtool. */
+/**
+ * Renders the graph. Rejects with ParameterError for an unknown source, or with RyokanError 'unsupported' if
+ * rrdtool is not installed.
+ */
 export async function drawGraph(request: GraphRequest): Promise<Buffer> {
   const { points, sources } = request;
   if (points.length > 0) {
@@ -55,7 +58,8 @@ async function draw({ points, timeframe, sources }: GraphRequest, folder: string
   const now = Math.floor(Date.now() / 1000);
   const database = join(folder, 'data.rrd');
   const picture = join(folder, 'graph.png');
-  // Every time is moved by one step: a value of rrdtool ends at its time, a point of ours begins there.
+  // Timestamps are shifted by one step, because rrdtool labels an interval by its end and `Series` by its
+  // start.
   const first = points[0]?.time ?? now;
   await run('rrdtool', [
     ...['create', database, '--start', String(first), '--step', String(step)],

@@ -5,7 +5,7 @@ import { Sampler } from './sampler.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** Bytes that have come in through all interfaces since the machine booted. */
+/** Returns the bytes received on all interfaces since boot. */
 const received = () => [...networkTraffic().values()].reduce((sum, one) => sum + one.received, 0);
 
 it('counts only the traffic since its start', () => {

@@ -1,6 +1,6 @@
 /**
- * Measures the node and its running guests every two seconds: CPU, memory, network and disk traffic. Everything comes
- * from /proc in one pass; nothing is started for it, so that lists can be as current as people expect.
+ * Samples CPU, memory, network and disk usage of the node and its running guests every two seconds. All data
+ * is read from /proc in one pass without spawning processes, which is cheap enough to keep lists current.
  */
 import { statfsSync } from 'node:fs';
 import type { GuestMonitor, GuestReading, RunningGuest } from '../guests/core/running-guests.ts';
@@ -21,12 +21,12 @@ import { Series } from './series.ts';
 export const sampleSeconds = 2;
 
 export interface GuestSample {
-  /** CPU use in host CPUs: 1.5 is one and a half. */
+  /** CPU usage in host CPUs. For example, 1.5 is one and a half CPUs. */
   readonly cpus: number;
-  /** Resident bytes of the QEMU process; what the processes of a container use. */
+  /** Resident memory of the QEMU process, or memory used by a container's processes, in bytes. */
   readonly memory: number;
   readonly swap?: number;
-  /** Bytes since the start of the guest, seen from the guest. */
+  /** Byte counters since the guest started, from the guest's perspective. */
   readonly netin: number;
   readonly netout: number;
   readonly diskread: number;
@@ -34,14 +34,14 @@ export interface GuestSample {
 }
 
 export interface NodeSample {
-  /** 0..1 of all CPUs. */
+  /** Utilization across all CPUs, from 0 to 1. */
   readonly cpu: number;
   readonly wait: number;
   readonly memory: ReturnType<typeof memoryInfo>;
   readonly root: { readonly total: number; readonly free: number; readonly available: number };
 }
 
-/** What the next sample of a guest is compared with. */
+/** A guest's previous reading, used to compute rates. */
 interface Reading {
   readonly pid: number;
   /** CPU time in ticks. */
@@ -67,9 +67,12 @@ export class Sampler {
   constructor(
     private readonly monitor: GuestMonitor,
     private readonly cpuCount: number,
-    /** Bytes that a guest uses: what it says, or what its process or processes have. */
+    /**
+     * Returns a guest's memory usage in bytes, as reported by the guest or otherwise based on its resident
+     * memory.
+     */
     private readonly usedOf: (vmid: number, resident: number) => number,
-    /** Without one, measurements end with the process. */
+    /** If omitted, metrics are not persisted. */
     private readonly archive?: MetricsArchive,
   ) {
     this.nodeSeries = this.open('node');
@@ -88,7 +91,7 @@ export class Sampler {
       }
     };
     this.timer = setInterval(measure, sampleSeconds * 1000);
-    // Plots and meters have something to show soon after the start.
+    // Take an early first sample, so that charts and gauges have data soon after startup.
     this.firstTimer = setTimeout(measure, 1000);
   }
 
@@ -108,19 +111,19 @@ export class Sampler {
     return this.current;
   }
 
-  /** Measures a guest that has just been found, so that its memory shows before the next round. */
+  /** Samples a newly discovered guest, so that its memory usage appears before the next interval. */
   measureNew(vmid: number): void {
     const guest = this.monitor.get(vmid);
     if (!guest || this.last.get(vmid)?.pid === guest.process.pid) return;
     this.sampleGuest(guest, Date.now(), networkTraffic());
   }
 
-  /** CPU of a guest as a share of `cpus` virtual CPUs. Zeroes before the first measurement. */
+  /** Returns a guest's latest sample, or zeros before the first one. */
   guest(vmid: number): GuestSample {
     return this.guests.get(vmid) ?? { cpus: 0, memory: 0, netin: 0, netout: 0, diskread: 0, diskwrite: 0 };
   }
 
-  /** Bytes of memory that a running guest uses. */
+  /** Returns a running guest's memory usage in bytes. */
   usedMemory(vmid: number): number {
     return this.usedOf(vmid, this.guest(vmid).memory);
   }
@@ -131,14 +134,14 @@ export class Sampler {
     return series;
   }
 
-  /** Space of a storage: `total` and `used`, bytes. */
+  /** Returns a storage's series, which records `total` and `used` in bytes. */
   storage(name: string): Series {
     const series = this.storageSeries.get(name) ?? this.open(`storage/${name}`);
     this.storageSeries.set(name, series);
     return series;
   }
 
-  /** Forgets a guest that was removed. */
+  /** Deletes all metrics of a removed guest. */
   forget(vmid: number): void {
     this.guestSeries.delete(vmid);
     this.archive?.forget(`guest/${vmid}`);
@@ -199,7 +202,7 @@ export class Sampler {
     if (!reading) return;
     const { ticks } = reading;
     const known = this.last.get(vmid);
-    // A new process counts from zero.
+    // Counters restart from zero in a new process.
     const before = known?.pid === pid ? known : undefined;
     const seconds = before ? Math.max(0.001, (time - before.time) / 1000) : sampleSeconds;
     const network = guestTraffic(vmid, traffic);
@@ -228,7 +231,7 @@ export class Sampler {
   }
 }
 
-/** Of the node's own interfaces, since it booted. */
+/** Sums the traffic of the node's own interfaces since boot, excluding loopback and guest interfaces. */
 function hostTraffic(traffic: ReadonlyMap<string, Traffic>): Traffic {
   const sum = { received: 0, sent: 0 };
   for (const [name, one] of traffic) {
@@ -239,7 +242,7 @@ function hostTraffic(traffic: ReadonlyMap<string, Traffic>): Traffic {
   return sum;
 }
 
-/** What one process has used; undefined when it has ended. */
+/** Returns a process's resource usage, or undefined if it has exited. */
 function processReading(pid: number): GuestReading | undefined {
   const stat = processStat(pid);
   if (!stat) return undefined;
@@ -247,7 +250,7 @@ function processReading(pid: number): GuestReading | undefined {
   return { ticks: stat.utime + stat.stime, memory: stat.rss, read: io?.read ?? 0, written: io?.written ?? 0 };
 }
 
-/** What a tap received from QEMU the guest has sent. */
+/** Sums a guest's traffic. Directions are swapped, because a tap device receives what the guest sends. */
 function guestTraffic(vmid: number, traffic: ReturnType<typeof networkTraffic>): { in: number; out: number } {
   const sum = { in: 0, out: 0 };
   for (let index = 0; ; index++) {

@@ -1,13 +1,14 @@
 /**
- * Measurements over time: a ring of points for each time frame, coarser the longer it is. Values of points
- * that fall into one step are averaged, their maximum is kept beside. An archive keeps them beyond the end of the process.
+ * A time series with one ring buffer per time frame. Longer time frames use coarser steps. Each point stores
+ * the average and maximum of the samples in its step. An optional archive persists the points across
+ * restarts.
  */
 
 export type Timeframe = 'hour' | 'day' | 'week' | 'month' | 'year' | 'decade';
 
 export type Measurement = Readonly<Record<string, number>>;
 
-/** Seconds a point stands for, and how many points are kept. */
+/** Seconds per point and number of retained points for each time frame. */
 export const frames: Readonly<Record<Timeframe, { step: number; points: number }>> = {
   hour: { step: 60, points: 70 },
   day: { step: 1800, points: 70 },
@@ -25,7 +26,7 @@ export interface Point {
 }
 
 export interface SeriesArchive {
-  /** Oldest first. */
+  /** Returns the stored points, oldest first. */
   load(): (readonly [Timeframe, Point])[];
   save(points: readonly (readonly [Timeframe, Point])[]): void;
 }
@@ -41,10 +42,10 @@ export class Series {
     }
   }
 
-  /** Writes down what is not over yet, before the process ends. */
+  /** Saves the points that are not yet archived. Call this before the process exits. */
   flush(): void {
     const points = [...this.rings].flatMap(([frame, ring]) =>
-      // The finest ones are written only now: they are old in an hour.
+      // Points of the `hour` frame are saved only here, because they expire within about an hour anyway.
       (frame === 'hour' ? ring : ring.slice(-1)).map((point) => [frame, point] as const),
     );
     this.archive?.save(points);
@@ -73,7 +74,7 @@ export class Series {
     }
   }
 
-  /** Points of a time frame, oldest first: `{time, cpu, …}`. */
+  /** Returns the points of a time frame as `{time, cpu, …}` rows, oldest first. */
   read(frame: Timeframe, maximum = false): Record<string, number>[] {
     return (this.rings.get(frame) ?? []).map((point) => {
       const row: Record<string, number> = { time: point.time };

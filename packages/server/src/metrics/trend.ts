@@ -1,10 +1,13 @@
-/** The last hour of one measurement in a few points, for charts that are as small as a word. */
+/** Downsamples the last hour of a metric for sparklines. */
 import type { Measurement } from './series.ts';
 
 const step = 120;
 const count = 30;
 
-/** Shares of `whole`, oldest first, one for each two minutes up to `now`; null where nothing was measured. */
+/**
+ * Returns one value per two minutes up to `now`, oldest first, as a fraction of `whole`. Buckets without data
+ * are null.
+ */
 export function trendOf(
   points: readonly Measurement[],
   key: string,

@@ -15,7 +15,10 @@ async function migrating(): Promise<MemoryStore> {
   return store;
 }
 
-/** The answers to the first commits get lost; `isDone`: after the change was made. */
+/**
+ * Returns a store that loses the responses to the first `times` commits. With `isDone`, those commits are
+ * still applied.
+ */
 function forgetful(store: MemoryStore, times: number, isDone: boolean): ConfigStore {
   let left = times;
   return Object.assign(Object.create(store) as ConfigStore, {

@@ -1,7 +1,8 @@
 /**
- * The owner of a guest while it moves. Its document says so, and only the node whose folder holds it lets the guest
- * run: the old node locks the document, the new one takes it over by one transaction that compares the locked document.
- * When the old node wants the guest back, it takes the lock off, and the transaction of the new one fails from then on.
+ * Transfers ownership of a guest during a migration. Only the node whose directory contains the config may
+ * run the guest. The source node locks the config, and the target node takes it over in a single transaction
+ * that requires the locked revision. To reclaim the guest, the source removes the lock, which makes the
+ * target's transaction fail.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -24,7 +25,7 @@ import {
   writeGuest,
 } from '../guests/core/guest-store.ts';
 
-/** Marks the guest as moving; others leave it alone from now on. */
+/** Sets the `migrate` lock, which blocks other operations on the guest. */
 export const lockForMigration = (
   services: Pick<GuestServices, 'store' | 'settings'>,
   type: GuestType,
@@ -33,7 +34,10 @@ export const lockForMigration = (
 ): Promise<StoredGuest> => beginLock(services, type, vmid, author).written;
 
 export interface ComingLock {
-  /** Of the locked document: another node can wait for that while it is being written. */
+  /**
+   * Digest of the locked config. It is available before the write completes, so that the target can already
+   * wait for it.
+   */
   readonly digest: string;
   readonly written: Promise<StoredGuest>;
 }
@@ -48,17 +52,18 @@ export function beginLock(
   demandUnlocked(guest.file.properties, type);
   const file = { ...guest.file, properties: { ...guest.file.properties, lock: 'migrate' } };
   const written = writeGuest(store, guest, file, author);
-  // The caller learns of a failure when it comes to wait.
+  // Avoid an unhandled rejection. The caller sees the error when it awaits `written`.
   written.catch(() => {});
   return { digest: configDigest(serializeConfigFile(file, type)), written };
 }
 
-/** Milliseconds until a transaction without an answer is made again. */
+/** Delay before retrying a transaction whose response was lost. */
 const retryDelay = 300;
 
 /**
- * Moves the document of a guest from another node to this one. Rejects with 'state' when that node has taken it back. When an answer is lost,
- * nobody knows whose the guest is: it stands still on both nodes until the next transaction tells, or `signal` aborts.
+ * Moves a guest's config from another node to this one. Rejects with 'state' if the source node has reclaimed
+ * the guest. If a response is lost, the owner is unknown, and the guest stays paused on both nodes until a
+ * retry resolves it or `signal` aborts.
  */
 export async function takeOver(
   { store, settings }: Pick<GuestServices, 'store' | 'settings'>,
@@ -67,7 +72,7 @@ export async function takeOver(
   file: GuestConfigFile,
   author: string,
   signal?: AbortSignal,
-  /** The guest has to start here before the other node may forget it. */
+  /** Keep the lock, because the guest must start here before the source node may clean up. */
   staysLocked = false,
 ): Promise<void> {
   const { vmid } = from;
@@ -87,7 +92,7 @@ export async function takeOver(
       await store.commit(conditions, writes, { author });
       return;
     } catch (error) {
-      // The one before was carried out.
+      // An earlier attempt was committed.
       if (store.get(path)?.text === text) return;
       if (error instanceof ConflictError)
         throw new RyokanError(
@@ -102,7 +107,10 @@ export async function takeOver(
   }
 }
 
-/** The store as if this guest were already here, with this document: for its start, which changes nothing. */
+/**
+ * Returns a view of the store in which the guest is already on this node with the given config. Used to start
+ * the guest before the takeover. Writes to that config are rejected.
+ */
 export function withGuestHere(
   store: ConfigStore,
   type: GuestType,

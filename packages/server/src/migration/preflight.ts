@@ -1,4 +1,7 @@
-/** What other nodes lack for a guest, by their own account, so that people learn it before a migration begins. */
+/**
+ * Preflight checks that ask other nodes what they lack for a guest, so that problems are reported before a
+ * migration starts.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
@@ -18,9 +21,9 @@ export interface GuestNeeds {
 
 export interface NodeLacks {
   readonly bridges: readonly string[];
-  /** `hostpci0`, `usb1`, …: the node has no such device for the mapping. */
+  /** Keys of the mapped devices that the node lacks, such as `hostpci0` or `usb1`. */
   readonly devices: readonly string[];
-  /** Features of the guest's processor. */
+  /** CPU flags that the guest needs and the node lacks. */
   readonly cpuFlags: readonly string[];
 }
 
@@ -32,7 +35,7 @@ export async function needsOf(
   const bridges = bridgesOf(properties);
   if (type === 'lxc') return { bridges, mapped: [], cpu: undefined };
   const mapped = mappedDevices(nodeDevices(properties));
-  // What QEMU does not tell beforehand, its start on the other node does.
+  // If the CPU query fails, an incompatibility still surfaces when QEMU starts on the target.
   const cpu = await cpuNeeds(services, vmid, properties).catch(() => undefined);
   return { bridges, mapped, cpu };
 }
@@ -47,7 +50,7 @@ export function bridgesOf(properties: ConfigProperties): string[] {
 
 type Ask = <T>(path: string) => Promise<T | undefined>;
 
-/** A node that does not answer lacks nothing that is known. */
+/** Returns what a node lacks for the guest. A node that does not respond is treated as lacking nothing. */
 export async function nodeLacks(
   services: GuestServices,
   needs: GuestNeeds,
@@ -73,7 +76,7 @@ interface CheckedMapping {
   readonly id: string;
   readonly map: readonly string[];
   readonly checks?: readonly { readonly severity: string }[];
-  /** What `checks` is called for USB devices. */
+  /** Equivalent of `checks` for USB mappings. */
   readonly error?: readonly { readonly severity: string }[];
 }
 
@@ -99,7 +102,10 @@ async function missingDevices(ask: Ask, { mapped }: GuestNeeds, node: string): P
     .map(({ key }) => key);
 }
 
-/** Of several devices, one that is as the mapping says is enough; which one is not, the node does not tell. */
+/**
+ * Returns whether a mapping is usable on the node. A mapping with several devices counts as usable, because
+ * one matching device is enough and the node does not report which one has a problem.
+ */
 export function isUsable(mapping: CheckedMapping | undefined, node: string): boolean {
   if (!mapping) return false;
   const devices = mapping.map.filter((text) => text.split(',').includes(`node=${node}`)).length;
@@ -116,7 +122,7 @@ async function missingFlags(ask: Ask, { cpu }: GuestNeeds): Promise<string[]> {
   return cpu.flags.filter((flag) => !present.has(flag));
 }
 
-/** Throws 'state' with the nodes that have what the target lacks. */
+/** Throws 'state' if the target lacks something that the guest needs, listing the nodes that have it. */
 export async function demandNothingLacks(
   services: GuestServices,
   type: GuestType,

@@ -1,70 +1,79 @@
-/** What the two nodes of a migration tell each other. */
+/** Messages exchanged by the two nodes of a migration. */
 
 import type { RunningHardware } from '../guests/qemu/saved-state/save.ts';
 import type { VolumeFormat } from '../storage/driver.ts';
 import type { StreamFormat } from '../storage/streams/format.ts';
 import type { StreamAddress } from '../storage/streams/node-stream.ts';
 
-/** A volume that comes along. */
+/** A volume that is migrated with the guest. */
 export interface MovingVolume {
   readonly key: string;
   readonly volid: string;
   readonly format: VolumeFormat;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
-  /** Storage of the new node. */
+  /** Storage on the target node. */
   readonly storage: string;
-  /** Made anew there from the configuration, as the image of cloud-init is. */
+  /** True if the target regenerates the volume from the config, as for the cloud-init image. */
   readonly generated: boolean;
-  /** QEMU sends what it holds with the memory, as it does for the TPM of a running guest. */
+  /** True if QEMU sends the volume's contents with the memory, as for the TPM state of a running guest. */
   readonly comesWithMemory?: boolean;
-  /** The new node has a copy of it by replication, under the same name, but for the base of a linked clone. */
+  /**
+   * True if the target node has a replica. It has the same name, except that it omits the base volume of a
+   * linked clone.
+   */
   readonly isReplica?: boolean;
-  /** It belongs to a snapshot, or is an unused disk: the running guest does not have it open. */
+  /** True for snapshot volumes and unused disks, which the running guest does not have open. */
   readonly isIdle?: boolean;
-  /** Nobody writes to it: the new node fetches it in this format, with its snapshots, and gives it the same name. */
+  /**
+   * Set for a volume that nothing writes to. The target node fetches it with its snapshots in this format and
+   * keeps its name.
+   */
   readonly stream?: StreamFormat;
 }
 
-/** A running guest writes to it, so that QEMU sends it. */
+/** Returns whether the running guest writes to the volume, in which case QEMU must send it. */
 export const isWritten = ({ generated, stream, comesWithMemory, isIdle }: MovingVolume): boolean =>
   !generated && !stream && !comesWithMemory && !isIdle;
 
-/** A replication job that has the new node as its target: afterwards it copies in the other direction. */
+/** A replication job to the target node. Its direction is reversed after the migration. */
 export interface ReversedReplication {
   readonly job: string;
-  /** Id of the moment at which the guest changes nodes. */
+  /** ID of the replication point at which the guest changes nodes. */
   readonly moment: string;
-  /** The job ends with the migration. */
+  /** True if the job ends with the migration instead of being reversed. */
   readonly isOver?: boolean;
 }
 
-/** From the node that has the guest. */
+/** Sent by the source node. */
 export interface Offer {
   readonly source: string;
-  /** Digest of the locked configuration: the new node waits until it has that. */
+  /** Digest of the locked config. The target node waits until it sees this version. */
   readonly digest: string;
   readonly volumes: readonly MovingVolume[];
-  /** Absent for a guest that does not run. */
+  /** Undefined for a stopped guest. */
   readonly running?: { readonly hardware: RunningHardware; readonly paused: boolean };
-  /** Only the memory and disks of guests whose administrator has chosen so travel in the clear. */
+  /** False only if the administrator has chosen to transfer memory and disks unencrypted. */
   readonly encrypted: boolean;
-  /** Hex; for the connections of a running guest. Older nodes give none: the new node makes one then. */
+  /**
+   * Hex key for the connections of a running guest. Older nodes omit it, in which case the target node
+   * generates one.
+   */
   readonly key?: string;
-  /** CIDR of the network to use. */
+  /** CIDR of the migration network. */
   readonly network?: string;
   readonly replication?: ReversedReplication;
-  /** Where the new node fetches volumes, by their ids. */
+  /** Addresses from which the target node fetches volumes, by volume ID. */
   readonly streams?: Readonly<Record<string, StreamAddress>>;
 }
 
-/** From the node that gets it, as soon as it listens. */
+/** Sent by the target node as soon as it is listening. */
 export interface Landing {
   readonly host: string;
-  /** For the memory; absent for a guest that does not run. */
+  /** Port for the memory stream. Undefined for a stopped guest. */
   readonly port?: number;
-  /** For the disks, an NBD export each, named by its key. */
+  /** Port of the NBD server, which has one export per disk, named after its config key. */
   readonly diskPort?: number;
-  /** Hex; absent without encryption. */
+  /** Hex key. Undefined without encryption. */
   readonly key?: string;
 }

@@ -1,7 +1,8 @@
 /**
- * Guests with snapshots on disks of their node, where the storage cannot send these as they are: such a guest migrates by way of a copy, which the
- * new node gets first, as by a replication. The job for it is to be removed from the beginning. That happens when the guest is no longer locked: it
- * has moved then, or the copy is good for nothing.
+ * Migrates guests that have snapshots on local disks when the storage cannot send those disks as they are. A
+ * temporary replication job first seeds the target node with a copy. The job is marked for removal from the
+ * start and is removed once the guest is unlocked. By then, either the guest has moved or the copy is no
+ * longer needed.
  */
 import { changeSections } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -33,7 +34,10 @@ export async function needsCopyFirst(
   return false;
 }
 
-/** The job, which is entered by the first `update`: the guest is locked by then. */
+/**
+ * Returns the temporary job. The first `update` call adds it to the config, by which time the guest is
+ * locked.
+ */
 export function copyFirst(
   services: GuestServices,
   { vmid, target }: { readonly vmid: number; readonly target: string },

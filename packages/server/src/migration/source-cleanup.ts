@@ -1,4 +1,4 @@
-/** Guests that leave this node: what they leave here, and how an interrupted departure is settled. */
+/** Cleans up the source node after a migration, and recovers from interrupted migrations. */
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
@@ -18,7 +18,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import type { UndoArgs } from '../tasks/undo.ts';
 import { forgetKey, removeCredentials } from './qemu/channel.ts';
 
-/** Removes the volumes of a guest that another node has whole. */
+/** Removes the source volumes of a guest that has been fully migrated. */
 export async function removeLeft(
   services: GuestServices,
   volids: readonly string[],
@@ -36,41 +36,48 @@ export async function removeLeft(
   }
 }
 
-/** The news that a guest is another node's comes by another way than the end of that node's task. */
+/**
+ * Waits until the local config store reflects the takeover. The store update can arrive later than the
+ * completion of the target's task.
+ */
 export async function untilGone({ store }: GuestServices, { path, revision }: StoredGuest): Promise<void> {
   for (let waited = 0; store.get(path)?.revision === revision && waited < 20_000; waited += 20)
     await sleep(20);
 }
 
-/** How long the memory of a large guest may take to be given back (ms). */
+/** Timeout for QEMU to exit. Freeing the memory of a large guest takes time. */
 const killPatience = 10_000;
 
 type Log = Parameters<typeof endProcess>[3];
 
-/** Job and node of a disk that is being sent. */
+/** Returns the QEMU job ID and block node name used to send a disk. */
 export const departureName = (key: string): string => `departure-${key}`;
 
-/** Ends the QEMU of a guest that runs on another node by now. Its hook scripts are not told: the guest has not ended. */
+/**
+ * Kills the source QEMU of a guest that is running on the target node. Hook scripts are not run, because the
+ * guest has not stopped.
+ */
 export async function endDeparted(services: GuestServices, vmid: number, log: Log): Promise<void> {
   await rm(qemuRunPaths(services.paths, vmid).hook, { force: true });
   const process = guestProcess(services.paths, vmid);
   if (!process) return;
-  // It has closed the disks: there is nothing that it could still write.
+  // QEMU has closed the disks, so killing it cannot lose any writes.
   signalProcess(process, 'SIGKILL');
   if (await waitForExit(process, killPatience)) await guestEnded(services, qemuKind, vmid, log);
   else await endProcess(services, vmid, process, log);
 }
 
 /**
- * A migration was interrupted. The configuration decides whose guest it is: taking the lock off, by a transaction, keeps the
- * other node from taking it over; when that has happened already, what still runs here ends. Safe to repeat.
+ * Recovers from an interrupted migration on the source node. The config determines which node owns the guest.
+ * Removing the lock in a transaction prevents the target from taking over. If it already has, the local QEMU
+ * is killed. Idempotent.
  */
 export async function settleDeparture(services: GuestServices, args: UndoArgs): Promise<void> {
   const vmid = Number(args.vmid);
   const { store, settings, log } = services;
   const isOurs = () => guestOwner(store, vmid)?.node === settings.node;
   const running = guestProcess(services.paths, vmid) !== undefined;
-  // As long as the memory has not been sent whole, the guest cannot run anywhere else: it goes on first.
+  // Until all memory has been sent, the guest cannot be running elsewhere, so it is safe to resume it first.
   const early = running && isOurs() && (await withQmp(services, vmid, isUnfinished));
   if (early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
   if (isOurs()) {

@@ -1,10 +1,19 @@
-/** Names of the undos of undos.ts, apart from them: registering one does not need its implementation. */
+/**
+ * Names of the undos in undos.ts. They are kept separate so that a task can register an undo without
+ * importing its implementation.
+ */
 
-/** A guest that was about to leave this node: `{ vmid, paused }`, 1 when it was paused before. */
+/**
+ * Undo for an outgoing VM migration, with arguments `{ vmid, paused }`. `paused` is 1 if the VM was already
+ * paused.
+ */
 export const settleDepartureUndo = 'migration.settle-departure';
-/** A guest that was about to arrive: `{ vmid }`. */
+/** Undo for an incoming migration, with argument `{ vmid }`. */
 export const endArrivalUndo = 'migration.end-arrival';
-/** A container that was about to leave this node: `{ vmid, running, volids }`; what it leaves here, separated by blanks. */
+/**
+ * Undo for an outgoing container migration, with arguments `{ vmid, running, volids }`. `volids` is a
+ * space-separated list of the source volumes.
+ */
 export const settleContainerUndo = 'migration.settle-container';
-/** A container that is this node's and has not started here yet: `{ vmid }`. */
+/** Undo for a container that this node has taken over but not started yet, with argument `{ vmid }`. */
 export const finishContainerUndo = 'migration.finish-container';

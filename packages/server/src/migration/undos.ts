@@ -1,4 +1,4 @@
-/** How interrupted migrations are settled; see tasks/undo.ts. */
+/** Undo handlers that recover from interrupted migrations. See tasks/undo.ts. */
 
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { UndoTable } from '../tasks/undo.ts';
@@ -13,7 +13,7 @@ import {
   settleDepartureUndo,
 } from './undo-names.ts';
 
-/** How long an undo waits for the guest's lock (ms): another task may have been faster. */
+/** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
 const lockPatience = 60_000;
 
 export function migrationUndos(undos: UndoTable, services: GuestServices): void {

@@ -1,4 +1,4 @@
-/** The host's network interfaces and bridges as the kernel has them: iproute2's JSON and /sys/class/net. */
+/** Reads the host's network interfaces and bridges from iproute2's JSON output and /sys/class/net. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { run } from '../host/process/exec.ts';
 
@@ -6,18 +6,21 @@ export interface Address {
   readonly family: 'inet' | 'inet6';
   readonly address: string;
   readonly prefix: number;
-  /** `global` is reachable from elsewhere; `link` and `host` are not. */
+  /** Address scope. `global` addresses are routable, while `link` and `host` addresses are not. */
   readonly scope: string;
 }
 
 export interface NetworkInterface {
   readonly name: string;
-  /** `bridge`, `tun`, `veth`, `vlan`, `bond`; undefined for hardware and the loopback. */
+  /**
+   * Link type, such as `bridge`, `tun`, `veth`, `vlan` or `bond`. Undefined for physical and loopback
+   * interfaces.
+   */
   readonly kind?: string;
   readonly loopback: boolean;
   readonly mac?: string;
   readonly mtu: number;
-  /** Administratively up; `carrier` says whether a link is there. */
+  /** Administrative state. `carrier` is the physical link state. */
   readonly up: boolean;
   readonly carrier: boolean;
   /** The bridge or bond this interface is part of. */
@@ -26,12 +29,12 @@ export interface NetworkInterface {
 }
 
 export interface Bridge extends NetworkInterface {
-  /** Interfaces in the bridge, taps of running guests included. */
+  /** Bridge ports, including the tap devices of running guests. */
   readonly ports: readonly string[];
   readonly vlanAware: boolean;
 }
 
-/** As `ip -json -details address show` prints them; only what is read here. */
+/** The fields used from the output of `ip -json -details address show`. */
 interface IpLink {
   ifname: string;
   flags: string[];
@@ -43,12 +46,12 @@ interface IpLink {
   addr_info?: Array<{ family: string; local: string; prefixlen: number; scope: string }>;
 }
 
-/** All interfaces of this network namespace, in the kernel's order. */
+/** Returns all interfaces in this network namespace, in kernel order. */
 export async function interfaces(): Promise<NetworkInterface[]> {
   return (await readLinks()).map(toInterface);
 }
 
-/** All Linux bridges with their ports. */
+/** Returns all Linux bridges with their ports. */
 export async function bridges(): Promise<Bridge[]> {
   const links = await readLinks();
   return links
@@ -60,7 +63,7 @@ export async function bridges(): Promise<Bridge[]> {
     }));
 }
 
-/** Whether there is a bridge of that name; no process is started. */
+/** Returns true if a bridge with this name exists. Does not spawn a process. */
 export function isBridge(name: string): boolean {
   return existsSync(`/sys/class/net/${name}/bridge`);
 }
@@ -73,7 +76,7 @@ export function deviceMtu(device: string): number {
   return Number(readFileSync(`/sys/class/net/${device}/mtu`, 'utf8'));
 }
 
-/** Names of the ports of a bridge; no process is started. */
+/** Returns the names of a bridge's ports. Does not spawn a process. */
 export function bridgePorts(name: string): string[] {
   return isBridge(name) ? readdirSync(`/sys/class/net/${name}/brif`) : [];
 }
@@ -85,7 +88,7 @@ export interface Route {
   readonly gateway?: string;
 }
 
-/** IPv4 routes of all tables but the local one. */
+/** Returns the IPv4 unicast routes of all tables, which excludes the local table's entries. */
 export async function routes(): Promise<Route[]> {
   const found = await ipJson<{ dst: string; dev?: string; gateway?: string; type?: string }>([
     '-4',
@@ -103,7 +106,7 @@ function readLinks(): Promise<IpLink[]> {
   return ipJson<IpLink>(['-details', 'address', 'show']);
 }
 
-/** iproute2 prints nothing at all for some empty lists. */
+/** Runs `ip -json`. For some empty lists iproute2 prints nothing instead of `[]`. */
 async function ipJson<T>(args: readonly string[]): Promise<T[]> {
   const { stdout } = await run('ip', ['-json', ...args]);
   return stdout.trim() === '' ? [] : (JSON.parse(stdout) as T[]);

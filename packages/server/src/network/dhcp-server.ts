@@ -1,6 +1,6 @@
 /**
- * A dnsmasq for one bridge: DHCP and DNS for guests, unprivileged after its start, without any of the host's
- * configuration. It is a daemon of its own and outlives ours. Options: dnsmasq(8).
+ * Runs dnsmasq(8) on one bridge to provide DHCP and DNS for guests. It ignores the host's dnsmasq config and
+ * drops privileges after startup. As a separate daemon, it keeps running when the Ryokan daemon stops.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,11 +13,11 @@ import { commandLine, isAlive } from '../host/process/procfs.ts';
 import { findUser } from '../host/process/users.ts';
 
 export interface DhcpServerSpec {
-  /** Folder for pid file and leases, and the one for the log. */
+  /** Directory for the PID and lease files. */
   readonly folder: string;
   readonly logFolder: string;
   readonly bridge: string;
-  /** First and last address given out. */
+  /** First and last address of the DHCP range. */
   readonly start: string;
   readonly end: string;
   readonly prefix: number;
@@ -29,13 +29,13 @@ export interface DhcpServer extends DhcpServerSpec {
   readonly logFile: string;
 }
 
-/** An address that a guest has. */
+/** A guest's DHCP lease. */
 export interface Lease {
   readonly mac: string;
   readonly address: string;
-  /** As the guest named itself. */
+  /** Host name sent by the guest. */
   readonly hostname?: string;
-  /** Seconds since the epoch. */
+  /** Expiry time in seconds since the epoch. */
   readonly expires: number;
 }
 
@@ -48,11 +48,11 @@ export function dhcpServer(spec: DhcpServerSpec): DhcpServer {
   };
 }
 
-/** Starts the server when it does not run. Returns once it answers requests. */
+/** Starts the server if it is not running. Resolves once it accepts requests. */
 export async function startDhcp(server: DhcpServer): Promise<void> {
   if (serverPid(server) !== undefined) return;
   try {
-    // dnsmasq goes to the background when its sockets are open; until then errors are its exit code.
+    // dnsmasq daemonizes after opening its sockets, so startup errors show up in its exit code.
     await run('dnsmasq', dnsmasqArguments(server));
   } catch (cause) {
     const text = cause instanceof ExecError ? cause.stderr.trim() : String(cause);
@@ -71,14 +71,14 @@ function dnsmasqArguments(server: DhcpServer): string[] {
     `--user=${findUser('dnsmasq') ? 'dnsmasq' : 'nobody'}`,
     `--pid-file=${server.pidFile}`,
     `--log-facility=${server.logFile}`,
-    // Only this bridge, never the loopback that it would add by itself.
+    // Listen only on this bridge. dnsmasq would add the loopback interface by default.
     `--interface=${server.bridge}`,
     '--except-interface=lo',
     '--bind-interfaces',
     `--dhcp-range=${server.start},${server.end},${netmask(server.prefix)},12h`,
     `--dhcp-leasefile=${server.leaseFile}`,
     '--dhcp-authoritative',
-    // The check for a second user of an address costs 3 s at a guest's first start.
+    // The address conflict check would delay a guest's first boot by 3 s.
     '--no-ping',
     '--quiet-dhcp',
     '--no-hosts',
@@ -87,7 +87,7 @@ function dnsmasqArguments(server: DhcpServer): string[] {
   ];
 }
 
-/** Ends the server and waits for its end. */
+/** Stops the server and waits for it to exit. */
 export async function stopDhcp(server: DhcpServer): Promise<void> {
   const pid = serverPid(server);
   if (pid === undefined) return;
@@ -99,14 +99,17 @@ export async function stopDhcp(server: DhcpServer): Promise<void> {
   process.kill(pid, 'SIGKILL');
 }
 
-/** The running server's pid: the pid file's, when that process really is this server. */
+/** Returns the PID from the PID file if that process is really this server, otherwise undefined. */
 export function serverPid(server: DhcpServer): number | undefined {
   const pid = Number.parseInt(readTextIfPresent(server.pidFile) ?? '', 10);
   if (!(pid > 0) || !isAlive(pid)) return undefined;
   return commandLine(pid).includes(`--pid-file=${server.pidFile}`) ? pid : undefined;
 }
 
-/** Reads dnsmasq's lease file: `<expiry> <mac> <address> <hostname or *> <client id>`, one lease a line. */
+/**
+ * Parses dnsmasq's lease file, which has one lease per line: `<expiry> <mac> <address> <hostname or *>
+ * <client id>`.
+ */
 export function readLeases(leaseFile: string): Lease[] {
   if (!existsSync(leaseFile)) return [];
   return (readTextIfPresent(leaseFile) ?? '')

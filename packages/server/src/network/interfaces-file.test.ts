@@ -40,7 +40,7 @@ const only = (file: InterfacesFile, name: string, family = 'inet'): IfaceStanza 
   return stanza;
 };
 
-/** Lines that differ: `-` of the first text, `+` of the second. */
+/** Returns the differing lines, prefixed with `-` if only in `before` and `+` if only in `after`. */
 function difference(before: string, after: string): string[] {
   const [old, fresh] = [before.split('\n'), after.split('\n')];
   return [
@@ -116,7 +116,7 @@ test('several values of one option: change, add, remove', () => {
   const [first = ''] = file.values(bridge, 'up');
   file.setValues(bridge, 'up', [first, 'echo other', 'echo third']);
   expect(file.values(bridge, 'up')).toEqual([first, 'echo other', 'echo third']);
-  // The continued line of the first one is as it was.
+  // The first value keeps its line continuation.
   expect(file.toString()).toContain(
     '198.51.100.0/24 \\\n	    via 192.0.2.254\n	up echo other\n	up echo third\n#rack',
   );

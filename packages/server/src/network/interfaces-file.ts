@@ -1,39 +1,44 @@
 /**
- * The file /etc/network/interfaces as interfaces(5) describes it: parsed into stanzas, changed, and written again so
- * that everything a person or another program put there stays: comments, blank lines, unknown options, their order and
- * indentation. A line changes only when its value does.
+ * Parses, edits and serializes /etc/network/interfaces (see interfaces(5)). Comments, blank lines, unknown
+ * options, ordering and indentation are preserved. A line is rewritten only if its value changes.
  */
 
-/** One line of a stanza's body, or a line between stanzas. */
+/** A line in a stanza's body or between stanzas. */
 interface Line {
-  /** As in the file; a line continued by `\` holds its newlines. */
+  /** Raw text. A line continued with `\` includes its newlines. */
   text: string;
-  /** For option lines: key and value, blanks around removed and continuations joined. */
+  /** Key and value of an option line, trimmed and with continuations joined. */
   option?: { readonly key: string; readonly value: string };
 }
 
-/** Stanzas that define an interface. The others only list names or files. */
+/** A stanza that defines an interface. */
 export interface IfaceStanza {
   readonly kind: 'iface';
-  /** Name, and `inet` or `inet6` with the method (`static`, `dhcp`, `manual`, `loopback`, …). */
+  /**
+   * Interface name. `family` is `inet` or `inet6`, and `method` is `static`, `dhcp`, `manual`, `loopback` or
+   * similar.
+   */
   readonly name: string;
   readonly family: string;
   readonly method: string;
 }
 
 export interface ListStanza {
-  /** `auto`, `allow-hotplug` and other `allow-` classes, `no-auto-down`, `no-scripts`, `source`, `source-directory`. */
+  /**
+   * Stanzas that list names or files: `auto`, `allow-hotplug` and other `allow-` classes, `no-auto-down`,
+   * `no-scripts`, `source` and `source-directory`.
+   */
   readonly kind: 'list';
   readonly keyword: string;
   readonly words: readonly string[];
 }
 
-/** A line that begins with no known keyword; kept and reported. */
+/** A line that does not start with a known keyword. It is preserved and reported. */
 export interface UnknownStanza {
   readonly kind: 'unknown';
 }
 
-/** `mapping` scripts and `template` lines: kept as they are. */
+/** `mapping`, `rename` and `template` stanzas, which are preserved unchanged. */
 export interface OtherStanza {
   readonly kind: 'mapping' | 'rename' | 'template';
 }
@@ -42,7 +47,7 @@ export type Stanza = IfaceStanza | ListStanza | OtherStanza | UnknownStanza;
 
 interface Entry {
   stanza: Stanza;
-  /** Blank lines and comments above it. */
+  /** Blank lines and comments before the stanza. */
   lead: Line[];
   head: Line;
   body: Line[];
@@ -50,9 +55,9 @@ interface Entry {
 
 const listKeywords = /^(auto|allow-\S+|no-auto-down|no-scripts|source|source-directory|source-dir)$/;
 
-/** What a person should look at: the text could not be understood there. */
+/** A line that could not be parsed. */
 export interface Problem {
-  /** From 1. */
+  /** One-based line number. */
   readonly line: number;
   readonly text: string;
 }
@@ -60,7 +65,7 @@ export interface Problem {
 export class InterfacesFile {
   readonly problems: readonly Problem[];
   private readonly entries: Entry[];
-  /** Lines behind the last stanza; the empty one at the end is what closes the file with a newline. */
+  /** Lines after the last stanza. A final empty line represents the file's trailing newline. */
   private tail: Line[];
 
   private constructor(entries: Entry[], tail: Line[], problems: Problem[]) {
@@ -69,7 +74,7 @@ export class InterfacesFile {
     this.problems = problems;
   }
 
-  /** Never throws: what is not understood is kept and named in `problems`. */
+  /** Never throws. Unparsable lines are preserved and listed in `problems`. */
   static parse(text: string): InterfacesFile {
     const entries: Entry[] = [];
     const problems: Problem[] = [];
@@ -96,7 +101,7 @@ export class InterfacesFile {
     return new InterfacesFile(entries, idle, problems);
   }
 
-  /** The file's text; exactly what was parsed when nothing was changed. */
+  /** Serializes the file. Without edits, the result is identical to the parsed text. */
   toString(): string {
     const lines = this.entries.flatMap((entry) => [...entry.lead, entry.head, ...entry.body]);
     return [...lines, ...this.tail].map((line) => line.text).join('\n');
@@ -106,21 +111,24 @@ export class InterfacesFile {
     return this.entries.map((entry) => entry.stanza);
   }
 
-  /** Interface definitions, of one interface when a name is given: it can have one a family and more. */
+  /**
+   * Returns all interface stanzas, or those of the named interface. An interface can have several, typically
+   * one per address family.
+   */
   ifaces(name?: string): IfaceStanza[] {
     return this.stanzas()
       .filter((stanza) => stanza.kind === 'iface')
       .filter((stanza) => name === undefined || stanza.name === name);
   }
 
-  /** Values of an option of a stanza, in order; options such as `up` and `address` may stand several times. */
+  /** Returns all values of an option in order. Options such as `up` and `address` can be repeated. */
   values(stanza: IfaceStanza, key: string): string[] {
     return this.options(stanza)
       .filter((option) => isKey(option.key, key))
       .map((option) => option.value);
   }
 
-  /** Comments inside a stanza, one a line, without their `#`; empty without any. */
+  /** Returns the comments inside a stanza, one per line and without `#`, or '' if there are none. */
   comments(stanza: IfaceStanza): string {
     return this.entryOf(stanza)
       .body.filter(isComment)
@@ -128,7 +136,7 @@ export class InterfacesFile {
       .join('');
   }
 
-  /** Replaces the comments inside a stanza; equal ones stay where they are. */
+  /** Replaces the comments inside a stanza. If the text is unchanged, they keep their position. */
   setComments(stanza: IfaceStanza, text: string): void {
     const wanted = text.trim() === '' ? [] : text.trimEnd().split('\n');
     if (this.comments(stanza) === wanted.map((line) => `${line}\n`).join('')) return;
@@ -138,7 +146,10 @@ export class InterfacesFile {
     entry.body.splice(last + 1, 0, ...wanted.map((line) => ({ text: `#${line}` })));
   }
 
-  /** Changes the method (`static`, `dhcp`, …) of a definition; returns the stanza that is valid from now on. */
+  /**
+   * Changes a stanza's method, such as `static` or `dhcp`. Returns the new stanza object, which replaces the
+   * one passed in.
+   */
   setMethod(stanza: IfaceStanza, method: string): IfaceStanza {
     if (stanza.method === method) return stanza;
     const entry = this.entryOf(stanza);
@@ -150,14 +161,14 @@ export class InterfacesFile {
     return changed;
   }
 
-  /** All options of a stanza in order. */
+  /** Returns all options of a stanza in order. */
   options(stanza: IfaceStanza): Array<{ key: string; value: string }> {
     return this.entryOf(stanza).body.flatMap((line) => (line.option ? [{ ...line.option }] : []));
   }
 
   /**
-   * Sets an option to these values, or removes it with none. Lines whose value stays are not touched; new lines come
-   * after the last line of that option, else after the last option, indented like it.
+   * Sets the values of an option, or removes it if `values` is empty. Unchanged lines are left alone. New
+   * lines go after the option's last line, or else after the stanza's last option, and copy its indentation.
    */
   setValues(stanza: IfaceStanza, key: string, values: readonly string[]): void {
     const { body } = this.entryOf(stanza);
@@ -174,14 +185,14 @@ export class InterfacesFile {
     body.splice(last ? body.indexOf(last) + 1 : 0, 0, ...added);
   }
 
-  /** Names that come up at boot (`auto`, `allow-auto`). */
+  /** Returns the interfaces that are brought up at boot (`auto`, `allow-auto`). */
   autoNames(): string[] {
     return this.entries.flatMap(({ stanza }) =>
       stanza.kind === 'list' && isAuto(stanza.keyword) ? stanza.words : [],
     );
   }
 
-  /** Makes an interface come up at boot, or not. */
+  /** Sets whether an interface is brought up at boot. */
   setAuto(name: string, on: boolean): void {
     if (on === this.autoNames().includes(name)) return;
     if (on) {
@@ -192,7 +203,7 @@ export class InterfacesFile {
         body: [],
       };
       const defined = this.entries.find(({ stanza }) => stanza.kind === 'iface' && stanza.name === name);
-      // Above its definition, below the comments that speak of it.
+      // Insert the line between the interface's stanza and the comments above it.
       if (defined) [entry.lead, defined.lead] = [defined.lead, []];
       this.entries.splice(defined ? this.entries.indexOf(defined) : this.entries.length, 0, entry);
       return;
@@ -209,7 +220,9 @@ export class InterfacesFile {
     }
   }
 
-  /** Adds a definition below `after`, else at the end of the file, with a blank line above it. `options` in order. */
+  /**
+   * Adds a stanza with the given options after `after`, or at the end of the file. A blank line precedes it.
+   */
   addIface(
     stanza: Omit<IfaceStanza, 'kind'>,
     options: ReadonlyArray<readonly [string, string]>,
@@ -223,7 +236,7 @@ export class InterfacesFile {
       this.entries.splice(above + 1, 0, { stanza: added, lead: [{ text: '' }], head, body });
       return added;
     }
-    // What stood at the end of the file is above it now, closed by one blank line.
+    // The file's trailing lines move above the new stanza, followed by one blank line.
     const lead = [...this.tail];
     while (lead.length > 0 && lead.at(-1)?.text.trim() === '') lead.pop();
     if (this.entries.length > 0 || lead.length > 0) lead.push({ text: '' });
@@ -232,7 +245,7 @@ export class InterfacesFile {
     return added;
   }
 
-  /** Removes a definition. Comments directly above it belong to it and go along. */
+  /** Removes a stanza and the comments directly above it. */
   removeIface(stanza: IfaceStanza): void {
     this.removeEntry(this.entryOf(stanza));
   }
@@ -243,13 +256,15 @@ export class InterfacesFile {
     return entry;
   }
 
-  /** Takes the comments directly above it along; what a blank line separates from it stays. */
+  /**
+   * Removes an entry and the comments directly above it. Comments separated from it by a blank line are kept.
+   */
   private removeEntry(entry: Entry): void {
     const index = this.entries.indexOf(entry);
     const below = this.entries[index + 1]?.lead ?? this.tail;
     const separator = entry.lead.findLastIndex((line) => line.text.trim() === '');
     const staying = entry.lead.slice(0, separator + 1);
-    // One separation is enough where two met.
+    // Collapse two adjacent blank lines into one.
     const blankBelow = below[0] !== undefined && below[0].text.trim() === '';
     if (blankBelow && staying.at(-1)?.text.trim() === '') staying.pop();
     below.unshift(...staying);
@@ -258,15 +273,15 @@ export class InterfacesFile {
 }
 
 /**
- * Takes from the lines behind a stanza's last option the comments that belong to it: those up to a blank line. Without
- * a blank line they speak of what comes next. The rest stays in `idle`.
+ * Removes and returns the lines at the start of `idle` that belong to the preceding stanza, which are the
+ * comments before the first blank line. If there is no blank line, the comments belong to the next stanza.
  */
 function ownComments(stanza: Stanza, idle: Line[]): Line[] {
   const blank = idle.findIndex((line) => line.text.trim() === '');
   return takesOptions(stanza) && blank > 0 ? idle.splice(0, blank) : [];
 }
 
-/** Programs read `bridge_ports` and `bridge-ports` alike. */
+/** Compares option keys, treating `bridge_ports` and `bridge-ports` as equal, as the network tools do. */
 const isKey = (found: string, key: string): boolean =>
   found.replaceAll('_', '-') === key.replaceAll('_', '-');
 
@@ -292,7 +307,10 @@ function stanzaOf(words: readonly string[]): Stanza | undefined {
   return undefined;
 }
 
-/** Joins a line that ends in a backslash with the next ones; comments cannot be continued. */
+/**
+ * Splits the text into lines, joining those that end in a backslash with the next. Comments cannot be
+ * continued.
+ */
 function logicalLines(text: string): Line[] {
   const lines: Line[] = [];
   let open: Line | undefined;
@@ -306,7 +324,7 @@ function logicalLines(text: string): Line[] {
   return lines;
 }
 
-/** The words of a logical line; none for blank lines and comments. */
+/** Splits a logical line into words. Blank lines and comments have none. */
 function wordsOf(text: string): string[] {
   const joined = text.replace(/\\\n/g, ' ').trim();
   return joined === '' || joined.startsWith('#') ? [] : joined.split(/\s+/);
@@ -322,7 +340,7 @@ function optionLine(indentation: string, key: string, value: string): Line {
   return { text: `${indentation}${key} ${value}`, option: { key, value } };
 }
 
-/** Keeps the blanks in front of and behind the key. */
+/** Replaces an option's value and preserves the whitespace around its key. */
 function replaceValue(line: Line, key: string, value: string): void {
   const head = /^\s*\S+[ \t]*/.exec(line.text)?.[0] ?? `\t${key} `;
   line.text = `${/[ \t]$/.test(head) ? head : `${head} `}${value}`;

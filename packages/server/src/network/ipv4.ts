@@ -1,4 +1,7 @@
-/** IPv4 arithmetic: addresses as unsigned 32-bit numbers, networks as address and prefix. */
+/**
+ * IPv4 arithmetic. Addresses are unsigned 32-bit numbers, and networks are a base address with a prefix
+ * length.
+ */
 
 export interface Ipv4Network {
   /** The network's first address. */
@@ -6,7 +9,7 @@ export interface Ipv4Network {
   readonly prefix: number;
 }
 
-/** Undefined when the text is no IPv4 address. */
+/** Parses an IPv4 address. Returns undefined for invalid input. */
 export function parseIpv4(text: string): number | undefined {
   const parts = text.split('.');
   if (parts.length !== 4 || !parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255)) {
@@ -19,7 +22,10 @@ export function formatIpv4(address: number): string {
   return [24, 16, 8, 0].map((shift) => Math.floor(address / 2 ** shift) % 256).join('.');
 }
 
-/** Parses `address/prefix` or a single address; undefined for anything else, IPv6 and `default` included. */
+/**
+ * Parses `address/prefix` or a single address. Returns undefined for anything else, including IPv6 and
+ * `default`.
+ */
 export function parseNetwork(text: string): (Ipv4Network & { readonly address: number }) | undefined {
   const [addressText, prefixText, more] = text.split('/');
   const address = parseIpv4(addressText ?? '');
@@ -30,7 +36,7 @@ export function parseNetwork(text: string): (Ipv4Network & { readonly address: n
   return { address, base: address - (address % size(prefix)), prefix };
 }
 
-/** Addresses in a network of this prefix. */
+/** Returns the number of addresses in a network with this prefix length. */
 export function size(prefix: number): number {
   return 2 ** (32 - prefix);
 }

@@ -1,10 +1,10 @@
 /**
- * The NAT bridge: an isolated bridge with a private subnet, DHCP and DNS, so that guests have network on a machine
- * whose own network stays as it is. Made of a bridge, an nftables table, a dnsmasq and forwarding switched on for
- * exactly two sides: the bridge and the interfaces of the default route.
+ * Manages the NAT bridge, an isolated bridge with a private subnet, DHCP and DNS that gives guests network
+ * access without changing the host's network. It consists of a bridge, an nftables table and a dnsmasq.
+ * Forwarding is enabled only on the bridge and the default route's interfaces.
  *
- * DATA/nat-bridge.json says what there should be; it is written first, so that removeNatBridge can clean up after a
- * death at any point. A machine that boots has none of the parts: restoreNatBridge makes them again.
+ * DATA/nat-bridge.json holds the desired state. It is written first, so that `removeNatBridge` can clean up
+ * after a crash at any point. None of the parts survive a reboot, so `restoreNatBridge` recreates them.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,47 +22,53 @@ import * as nat from './nat-rules.ts';
 
 export interface NatBridge {
   readonly name: string;
-  /** The node's own address on the bridge: router, DHCP and DNS server of the guests. */
+  /** The node's address on the bridge, which guests use as their router, DHCP server and DNS server. */
   readonly address: string;
   readonly prefix: number;
-  /** Addresses given out; those of the subnet below are free for fixed use. */
+  /** DHCP range. Addresses below it are available for static assignment. */
   readonly dhcpStart: string;
   readonly dhcpEnd: string;
   readonly mac: string;
-  /** Interfaces whose forwarding was off before and is switched off again at the end. */
+  /**
+   * Interfaces on which forwarding was enabled for this bridge. It is disabled again when the bridge is
+   * removed.
+   */
   readonly forwardingEnabled: readonly string[];
 }
 
-/** The node whose bridge it is, by its data folder. */
+/** The node that owns the bridge, identified by its data directory. */
 export interface NatHost {
   readonly paths: Pick<DataPaths, 'root' | 'run' | 'log'>;
 }
 
-/** Where steps are told; a task's context is one. */
+/** Receives progress messages and undo steps. A task context satisfies this type. */
 export type NatReport = Pick<TaskContext, 'log' | 'warn' | 'undo'>;
 
 export interface NatBridgeRequest {
-  /** Default `vmbr0`. */
+  /** Defaults to `vmbr0`. */
   readonly name?: string;
-  /** Address of the bridge with the subnet's prefix (`10.77.0.1/24`); default: a free one. */
+  /** Bridge address with prefix length, such as `10.77.0.1/24`. Defaults to a free subnet. */
   readonly cidr?: string;
 }
 
 export interface NatBridgeResult {
   readonly bridge: NatBridge;
-  /** False when the bridge was there and is ours. */
+  /** False if this node's bridge already existed. */
   readonly made: boolean;
-  /** What a person should know: why guests may have no way out. */
+  /** Warnings about conditions that may block the guests' outbound traffic. */
   readonly warnings: readonly AnyText[];
 }
 
-/** Name of the undo, see tasks/undo.ts. */
+/** Name of the undo action. See tasks/undo.ts. */
 const natUndo = 'nat-bridge.remove';
 
-/** Addresses kept for fixed use at the start of the subnet, where it is large enough. */
+/** Number of addresses reserved for static assignment at the start of a sufficiently large subnet. */
 const fixedAddresses = 50;
 
-/** The node's NAT bridge, where it is the one asked for. Throws 'exists' for another, and for a name that cannot be. */
+/**
+ * Validates a request and returns the node's existing NAT bridge if it matches, or undefined if there is
+ * none. Throws 'exists' if the node has a different NAT bridge. Also throws if the name is invalid or taken.
+ */
 export function demandPossibleNatBridge(
   host: NatHost,
   { name = 'vmbr0', cidr }: NatBridgeRequest,
@@ -83,9 +89,11 @@ export function demandPossibleNatBridge(
 }
 
 /**
- * Makes the bridge, or completes the one that this node already has. Rejects with RyokanError: 'exists' when an
- * interface of that name is there and not ours, 'parameter' for an unusable name or subnet, 'failed' when a part
- * cannot be made. Nothing stays behind then.
+ * Creates the NAT bridge, or repairs the node's existing one. A failed creation is rolled back. Rejects with
+ * RyokanError:
+ * - 'exists' if another interface has that name.
+ * - 'parameter' for an invalid name or subnet.
+ * - 'failed' if a part cannot be created.
  */
 export async function createNatBridge(
   host: NatHost,
@@ -112,13 +120,16 @@ export async function createNatBridge(
   }
 }
 
-/** Brings this node's bridge back, after a boot or when a part was lost. Undefined when the node has none. */
+/**
+ * Recreates missing parts of the node's NAT bridge, for example after a reboot. Returns undefined if the node
+ * has none.
+ */
 export async function restoreNatBridge(host: NatHost): Promise<NatBridgeResult | undefined> {
   const stored = natBridge(host);
   return stored && ensure(host, stored);
 }
 
-/** The node's NAT bridge, if it has one. Throws 'not-found' when `name` is not its name. */
+/** Returns the node's NAT bridge, if it has one. Throws 'not-found' if `name` is given and does not match. */
 export function demandNatBridge(host: NatHost, name?: string): NatBridge | undefined {
   const stored = natBridge(host);
   if (name === undefined || stored?.name === name) return stored;
@@ -126,8 +137,9 @@ export function demandNatBridge(host: NatHost, name?: string): NatBridge | undef
 }
 
 /**
- * Takes everything away that createNatBridge made; guests on it lose their link. No error when there is nothing, but
- * RyokanError 'not-found' when `name` is given and not this node's NAT bridge.
+ * Removes everything that `createNatBridge` created, which disconnects attached guests. Does nothing if there
+ * is no NAT bridge. Rejects with RyokanError 'not-found' if `name` is given and is not this node's NAT
+ * bridge.
  */
 export async function removeNatBridge(host: NatHost, name?: string, report?: NatReport): Promise<void> {
   const stored = demandNatBridge(host, name);
@@ -149,18 +161,18 @@ export async function removeNatBridge(host: NatHost, name?: string, report?: Nat
   report?.log(msg('network.natBridgeRemoved')`removed NAT bridge ${stored.name}`);
 }
 
-/** Lets the daemon take back a bridge whose making died with its worker. */
+/** Registers the undo action that removes a half-created bridge after its worker has died. */
 export function networkUndos(undos: UndoTable, host: NatHost): void {
   undos.onLocal(natUndo, () => removeNatBridge(host));
 }
 
-/** This node's NAT bridge as configured; undefined when it has none. */
+/** Returns the config of this node's NAT bridge, or undefined if it has none. */
 export function natBridge(host: NatHost): NatBridge | undefined {
   const text = readTextIfPresent(statePath(host));
   return text === undefined ? undefined : (JSON.parse(text) as NatBridge);
 }
 
-/** Addresses that guests have now; empty without a NAT bridge. */
+/** Returns the current DHCP leases, or an empty list if there is no NAT bridge. */
 export function natLeases(host: NatHost): Lease[] {
   const bridge = natBridge(host);
   return bridge ? readLeases(serverOf(host, bridge).leaseFile) : [];
@@ -185,7 +197,7 @@ function serverOf(host: NatHost, bridge: NatBridge): DhcpServer {
   });
 }
 
-/** Makes what is missing. Each part is looked at first, so a second call changes nothing. */
+/** Creates any missing parts of the bridge. Idempotent. */
 async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Promise<NatBridgeResult> {
   const made = await ensureLink(wanted);
   if (made)
@@ -200,7 +212,7 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
   });
   report?.log(msg('network.natEnabled')`enabled NAT`);
   const server = serverOf(host, bridge);
-  // A server that outlived its bridge listens on nothing.
+  // A dnsmasq left over from an earlier bridge is not listening on the new one, so restart it.
   if (made) await stopDhcp(server);
   await startDhcp(server);
   report?.log(msg('network.dhcpRange')`DHCP range: ${bridge.dhcpStart} to ${bridge.dhcpEnd}`);
@@ -213,18 +225,22 @@ async function ensureLink(bridge: NatBridge): Promise<boolean> {
   const { name, mac, address, prefix } = bridge;
   if (interfaceExists(name)) return false;
   const lines = [
-    // A fixed MAC: otherwise it changes with the first guest, and guests forget their router.
+    // Use a fixed MAC address. Otherwise it would change when the first guest joins, and guests would lose
+    // their router.
     `link add name ${name} address ${mac} type bridge stp_state 0 forward_delay 0`,
     `address add ${address}/${prefix} brd + dev ${name}`,
   ];
   await run('ip', ['-batch', '-'], { input: `${lines.join('\n')}\n` });
-  // No IPv6 address on this side: a guest's router advertisements must not reconfigure the node.
+  // Disable IPv6 on the bridge, so that a guest's router advertisements cannot reconfigure the node.
   nat.disableIpv6(name);
   await run('ip', ['link', 'set', 'dev', name, 'up']);
   return true;
 }
 
-/** Forwarding works by the interface a packet comes in on: the bridge for what leaves, the uplink for answers. */
+/**
+ * Enables forwarding, which the kernel controls per ingress interface. It is needed on the bridge for
+ * outbound packets and on the uplinks for replies.
+ */
 async function ensureForwarding(
   host: NatHost,
   wanted: NatBridge,
@@ -242,7 +258,7 @@ async function ensureForwarding(
 }
 
 function checkName(name: string): void {
-  // What all tools involved take without quoting: kernel, nftables, dnsmasq.
+  // Allow only names that the kernel, nftables and dnsmasq all accept without quoting.
   if (!/^[a-zA-Z][a-zA-Z0-9_]{0,14}$/.test(name)) {
     throw new RyokanError(
       'parameter',
@@ -262,7 +278,10 @@ function checkName(name: string): void {
 
 type Subnet = Pick<NatBridge, 'address' | 'prefix' | 'dhcpStart' | 'dhcpEnd'>;
 
-/** The first of 10.77.0.0/24 to 10.77.255.0/24 that no route of this machine touches. */
+/**
+ * Returns the first subnet from 10.77.0.0/24 to 10.77.255.0/24 that does not overlap any of the host's
+ * routes.
+ */
 async function freeSubnet(): Promise<Subnet> {
   const used = await usedNetworks();
   for (let third = 0; third < 256; third++) {
@@ -305,7 +324,7 @@ async function checkSubnet(cidr: string): Promise<Subnet> {
   return subnet(network.address, network);
 }
 
-/** Networks that this machine reaches by other ways than the default route. */
+/** Returns the destination networks of all routes except the default route. */
 async function usedNetworks() {
   return (await routes())
     .map((route) => parseNetwork(route.destination))
@@ -313,11 +332,14 @@ async function usedNetworks() {
     .map((network) => network as NonNullable<typeof network>);
 }
 
-/** Gives out the part above the fixed addresses; in a small subnet everything but the bridge's address below it. */
+/**
+ * Computes the DHCP range, which starts after the reserved static addresses. In a small subnet it covers all
+ * host addresses.
+ */
 function subnet(address: number, network: { base: number; prefix: number }): Subnet {
   const last = network.base + size(network.prefix) - 2;
   const first = network.base + (size(network.prefix) >= 4 * fixedAddresses ? fixedAddresses : 1);
-  // dnsmasq never gives out its own address, wherever it stands in the range.
+  // The range may include the bridge's address, because dnsmasq never leases its own address.
   return {
     address: formatIpv4(address),
     prefix: network.prefix,
@@ -330,7 +352,7 @@ function subnetBase(bridge: NatBridge): string {
   return formatIpv4(parseNetwork(`${bridge.address}/${bridge.prefix}`)?.base ?? 0);
 }
 
-/** A locally administered unicast address. */
+/** Returns a random locally administered unicast MAC address. */
 function randomMac(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(6));
   bytes[0] = ((bytes[0] ?? 0) & 0xfc) | 0x02;

@@ -1,4 +1,4 @@
-/** Kernel side of the NAT bridge: an nftables table of its own and forwarding switches of single interfaces. */
+/** Manages the NAT bridge's nftables table and the per-interface forwarding sysctls. */
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -10,21 +10,25 @@ const tableOf = (bridge: string) => `${tablePrefix}${bridge}`;
 
 export interface NatRules {
   readonly bridge: string;
-  /** `10.77.0.0/24` */
+  /** Subnet in CIDR notation, such as `10.77.0.0/24`. */
   readonly subnet: string;
   /**
-   * Interfaces whose forwarding is on only for this bridge: through them nothing new may be routed elsewhere, as
-   * before. What the host itself translates (ports published by container engines) still passes.
+   * Uplinks on which forwarding is enabled only for this bridge. New connections from them to other
+   * interfaces are dropped, as they were before. DNAT traffic, such as ports published by container engines,
+   * still passes.
    */
   readonly guarded: readonly string[];
 }
 
-/** Puts the table in place in one transaction, replacing an earlier one. */
+/** Loads the table in one transaction, replacing any previous version. */
 export async function applyRules(rules: NatRules): Promise<void> {
   await run('nft', ['-f', '-'], { input: rulesText(rules) });
 }
 
-/** The table as nft(8) text. Declared, deleted, made: the delete must not fail when there is none yet. */
+/**
+ * Returns the nft(8) script for the table. It declares the table before deleting it, so that the deletion
+ * cannot fail on the first run.
+ */
 export function rulesText({ bridge, subnet, guarded }: NatRules): string {
   const table = `table ip ${tableOf(bridge)}`;
   const guards = guarded.map(
@@ -54,15 +58,16 @@ export async function removeRules(bridge: string): Promise<void> {
   await run('nft', ['-f', '-'], { input: `${table} {}\ndelete ${table}\n` });
 }
 
-/** Whether another node's NAT bridge still works in this network namespace. */
+/** Returns true if another node's NAT table exists in this network namespace. */
 export async function otherRulesExist(): Promise<boolean> {
   const { stdout } = await run('nft', ['list', 'tables']);
   return stdout.includes(` ${tablePrefix}`);
 }
 
 /**
- * Other programs' rules that forbid forwarding by default: an accept in our table does not overrule them, so guests
- * have no way out. Each with what to do; rules of iptables-legacy are not visible here.
+ * Returns a warning with a remedy for each forward chain of another program that drops by default. An accept
+ * in the NAT table cannot override such a chain, so guests would have no outbound access. iptables-legacy
+ * rules are not detected.
  */
 export async function forwardObstacles(bridge: string): Promise<AnyText[]> {
   const { stdout } = await run('nft', ['-j', 'list', 'chains']);
@@ -78,7 +83,7 @@ export async function forwardObstacles(bridge: string): Promise<AnyText[]> {
     );
 }
 
-/** A chain in nft's JSON; only what is read here. */
+/** The fields used from a chain in nft's JSON output. */
 interface Chain {
   family: string;
   table: string;
@@ -88,14 +93,17 @@ interface Chain {
 
 const forwardingSwitch = (device: string) => `/proc/sys/net/ipv4/conf/${device}/forwarding`;
 
-/** `all` asks for the host as a whole: it was made a router by somebody. */
+/**
+ * Returns true if forwarding is enabled on an interface. Pass `all` to check whether the whole host is
+ * configured as a router.
+ */
 export function isForwarding(device: string): boolean {
   return (
     existsSync(forwardingSwitch(device)) && readFileSync(forwardingSwitch(device), 'utf8').trim() === '1'
   );
 }
 
-/** Nothing when the interface is gone. */
+/** Enables or disables forwarding on an interface. Does nothing if the interface does not exist. */
 export function setForwarding(device: string, on: boolean): void {
   if (!existsSync(forwardingSwitch(device)) || isForwarding(device) === on) return;
   try {

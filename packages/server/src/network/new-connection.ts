@@ -1,18 +1,21 @@
 /**
- * A change that may lock the caller out is confirmed over a connection that is newer than the change: the firewall lets known
- * connections go on, so an older one says nothing about the next.
+ * Checks that a change that could lock the caller out is confirmed over a connection opened after the change.
+ * The firewall accepts established connections, so an older one does not prove that new ones work.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { uptime } from '../host/process/procfs.ts';
 import { checkFirewall, type FirewallHost, firewallState } from './firewall/guard.ts';
 
-/** Seconds for which a connection may wait on a busy node until it is accepted: it began that much earlier. */
+/**
+ * Time that a connection may wait in the accept queue of a busy node. It may be that much older than its
+ * timestamp.
+ */
 const acceptDelay = 0.25;
 
 /**
- * Loads the firewall rules if others are due, and tells whether a connection is newer than they and than `changedAt`. Times are
- * seconds since boot. Callers at the node itself have no `connectedAt`, and nothing to show.
+ * Loads any pending firewall rules, then returns true if the connection is newer than both the rules and
+ * `changedAt`. Times are in seconds since boot. Local callers have no `connectedAt` and always pass.
  */
 export async function isNewConnection(
   host: FirewallHost,
@@ -22,12 +25,15 @@ export async function isNewConnection(
   if (connectedAt === undefined) return true;
   await checkFirewall(host);
   const { loadedAt = 0 } = firewallState(host.paths);
-  // From before the boot: the state outlives it.
+  // The state file survives reboots, so a timestamp in the future is from an earlier boot.
   const rulesAt = loadedAt > uptime() ? 0 : loadedAt;
   return connectedAt > Math.max(rulesAt, changedAt) + acceptDelay;
 }
 
-/** Rejects with RyokanError 'state' for an older connection; the gateway closes it, and the caller tries again. */
+/**
+ * Rejects with RyokanError 'state' if the connection predates the change. The gateway then closes it, and the
+ * caller retries on a new one.
+ */
 export async function demandNewConnection(...given: Parameters<typeof isNewConnection>): Promise<void> {
   if (await isNewConnection(...given)) return;
   throw new RyokanError(

@@ -1,22 +1,29 @@
 /**
- * Bridges of Open vSwitch. Guests are not ports of them: the firewall would not see their packets. They are on a Linux bridge for
- * their VLAN (vlan-bridge.ts), and that has one port in the switch.
+ * Connects guests to Open vSwitch bridges. Guests are not attached directly, because the firewall would not
+ * see their packets. They join a Linux bridge for their VLAN (vlan-bridge.ts), which has one port on the
+ * switch.
  */
 import { existsSync } from 'node:fs';
 import { run } from '../host/process/exec.ts';
 import { deviceMtu, interfaceExists, isBridge } from './bridge.ts';
 
-/** Whether it can be one, as far as the kernel tells without a process: neither a Linux bridge nor hardware, and the switch is there. */
+/**
+ * Returns true if the interface appears to be an Open vSwitch bridge, without spawning a process. That is
+ * assumed if Open vSwitch is active and the interface is neither a Linux bridge nor physical.
+ */
 export const isSwitch = (name: string): boolean =>
   interfaceExists('ovs-system') &&
   interfaceExists(name) &&
   !isBridge(name) &&
   !existsSync(`/sys/class/net/${name}/device`);
 
-/** Begins as the devices of guests do, which stay when ifupdown2 loads the network of the host. */
+/**
+ * Returns the name of the switch port for a VLAN. The `tap` prefix makes ifupdown2 keep the port on reload,
+ * like a guest device.
+ */
 export const switchPort = (bridge: string, tag: number): string => `tapv${tag}${bridge}`.slice(0, 15);
 
-/** Joins a Linux bridge to a VLAN of the switch; 0: to all of them, with their tags. */
+/** Connects a Linux bridge to a VLAN of the switch. A `tag` of 0 trunks all VLANs. */
 export async function connectToSwitch(bridge: string, tag: number, linuxBridge: string): Promise<void> {
   const port = switchPort(bridge, tag);
   const settings = ['type=internal', `mtu_request=${deviceMtu(bridge)}`];

@@ -1,7 +1,8 @@
 /**
- * The owner of a network device. Several nodes can share one network namespace (a test, a second installation), and the
- * device of guest 100 has the same name on each. Devices that a node makes carry its data folder as their alias;
- * another node's device in use is neither taken nor removed.
+ * Tracks which node owns a network device. Several nodes can share a network namespace (in tests or with a
+ * second installation), and the device of guest 100 has the same name on each. A node therefore stores its
+ * data directory in the alias of each device that it creates, and never takes over or removes another node's
+ * device while it is in use.
  */
 import { readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -9,9 +10,12 @@ import { msg } from '@ryokan/api/text.ts';
 
 const mark = 'ryokan ';
 
-/** The alias of a device of the node with this data folder. `ip link` shows it. */
+/**
+ * Returns the interface alias for devices of the node with this data directory. It is visible in `ip link`.
+ */
 export function ownerAlias(dataDir: string): string {
-  // The kernel keeps 255 bytes; the end of a longer path tells nodes apart.
+  // The kernel limits an alias to 255 bytes. Keep the end of a long path, which is the part that differs
+  // between nodes.
   return `${mark}${dataDir.slice(-200)}`;
 }
 
@@ -19,23 +23,23 @@ function readDevice(ifname: string, file: string): string | undefined {
   try {
     return readFileSync(`/sys/class/net/${ifname}/${file}`, 'utf8').trim();
   } catch {
-    // Gone, or (carrier) not up.
+    // The device is gone, or it is down, in which case `carrier` cannot be read.
     return undefined;
   }
 }
 
-/** True unless another node made it. */
+/** Returns true unless another node created the device. */
 export function isOwnDevice(ifname: string, dataDir: string): boolean {
   const alias = readDevice(ifname, 'ifalias') ?? '';
   return !alias.startsWith(mark) || alias === ownerAlias(dataDir);
 }
 
-/** Does a process have the tap open? A tap has a carrier as long as that is so. */
+/** Returns true if a process has the tap open, which is exactly when it has a carrier. */
 function isOpened(ifname: string): boolean {
   return readDevice(ifname, 'carrier') === '1';
 }
 
-/** Throws RyokanError 'state' when another node's guest uses the device. */
+/** Throws RyokanError 'state' if another node's guest is using the device. */
 export function demandOwnDevice(ifname: string, dataDir: string): void {
   if (isOwnDevice(ifname, dataDir) || !isOpened(ifname)) return;
   const other = (readDevice(ifname, 'ifalias') ?? '').slice(mark.length);

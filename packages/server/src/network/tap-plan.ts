@@ -1,22 +1,22 @@
 /**
- * What a tap's options mean in commands of iproute2. Pure: tap.ts looks at the node and runs them, so that what this
- * machine's kernel cannot do is tested all the same.
+ * Translates tap settings to iproute2 commands, which tap.ts runs. These functions are pure, so features that
+ * the test machine's kernel lacks can still be tested.
  */
 
-/** Settings of a network device that can change while its guest runs. */
+/** Network device settings that can change while the guest is running. */
 export interface TapSettings {
   readonly bridge: string;
-  /** VLAN of its untagged packets. */
+  /** VLAN ID for untagged packets. */
   readonly tag?: number | undefined;
-  /** VLANs that pass with their tags: `2;5-10`. */
+  /** VLANs that pass tagged, such as `2;5-10`. */
   readonly trunks?: string | undefined;
-  /** Limit of each direction in MB/s (1 MB = 1024² bytes); 0 and undefined: none. */
+  /** Rate limit per direction in MB/s (1 MB = 1024² bytes). 0 or undefined means unlimited. */
   readonly rate?: number | undefined;
 }
 
 /**
- * Arguments of `bridge`, one command a line, for a port of a VLAN-aware bridge. Without tag and trunks every VLAN
- * passes with its tag, as people know it; untagged packets are in VLAN 1.
+ * Returns the `bridge` batch commands for a port of a VLAN-aware bridge. Without tag and trunks, all VLANs
+ * pass tagged, as users expect, and untagged packets belong to VLAN 1.
  */
 export function portVlanCommands(ifname: string, { tag, trunks }: Omit<TapSettings, 'bridge'>): string[] {
   const passed = trunks !== undefined && trunks !== '' ? trunks.split(';') : tag ? [] : ['2-4094'];
@@ -27,18 +27,24 @@ export function portVlanCommands(ifname: string, { tag, trunks }: Omit<TapSettin
   ];
 }
 
-/** Name of the device through which the packets of a guest are slowed down: the tap's, and as long. */
+/**
+ * Returns the name of the ifb device that shapes a guest's outbound traffic. It is never longer than the
+ * tap's name.
+ */
 export function shaperName(tap: string): string {
   return tap.replace(/^(?:tap|veth)/, 'ifb');
 }
 
-/** Bytes that pass at full speed: 20 ms worth, but never less than the largest packet that the kernel hands over. */
+/**
+ * Minimum burst size. The burst is normally 20 ms worth of traffic, but has to fit the largest packet that
+ * the kernel passes on.
+ */
 const smallestBurst = 128 * 1024;
 
 /**
- * Arguments of `tc`, one command a line. To the guest the tap itself is slowed down. From the guest nothing can be
- * queued at the tap, so its packets take the way through an ifb device, which queues them instead of dropping what is
- * above the limit, as a policer would: TCP then reaches the limit instead of half of it.
+ * Returns the `tc` batch commands for a rate limit. Traffic to the guest is shaped on the tap. Traffic from
+ * the guest cannot be queued there, so it is redirected through an ifb device. Queuing lets TCP reach the
+ * limit, whereas a policer that drops excess packets reaches only about half of it.
  */
 export function shapeCommands(ifname: string, rate: number): string[] {
   const shaper = shaperName(ifname);
@@ -52,20 +58,23 @@ export function shapeCommands(ifname: string, rate: number): string[] {
   ];
 }
 
-/** Takes the limit away; each may fail because there is none. */
+/** Returns the commands that remove a rate limit. Each may fail if no limit is set. */
 export function unshapeCommands(ifname: string): string[] {
   return [`qdisc del dev ${ifname} root`, `qdisc del dev ${ifname} handle ffff: ingress`];
 }
 
-/** `vmbr0v5`: the bridge that VLAN 5 of a bridge without VLAN awareness gets; undefined when the name is too long. */
+/**
+ * Returns the name of the per-VLAN bridge for a bridge that is not VLAN-aware, such as `vmbr0v5`, or
+ * undefined if it would be too long.
+ */
 export function vlanBridgeName(bridge: string, tag: number): string | undefined {
   const name = `${bridge}v${tag}`;
   return name.length <= 15 ? name : undefined;
 }
 
 /**
- * Arguments of `ip`, one command a line: a bridge of its own for one VLAN, connected to the VLAN of each physical port
- * of the bridge. `uplinks` are those ports (`eno1`, `bond0`).
+ * Returns the `ip` batch commands that create a per-VLAN bridge and connect it to that VLAN on each uplink.
+ * `uplinks` are the parent bridge's physical ports, such as `eno1` or `bond0`.
  */
 export function vlanBridgeCommands(
   bridge: string,
@@ -84,7 +93,7 @@ export function vlanBridgeCommands(
   ];
 }
 
-/** `eno1.5`, shortened where the name would be too long. */
+/** Returns the name of a VLAN device, such as `eno1.5`, truncating the uplink's name if necessary. */
 export function vlanDevice(uplink: string, tag: number): string {
   return `${uplink.slice(0, 14 - String(tag).length)}.${tag}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Tap devices: the host's end of a guest's network device. Made for the guests' user, so that QEMU opens them without
- * any right of its own.
+ * Manages tap devices, the host side of guest network devices. They are owned by the guest user, so QEMU can
+ * open them without privileges.
  */
 import { chmodSync, existsSync, readFileSync, statSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -20,21 +20,21 @@ import { ensureVlanBridge, removeUnusedVlanBridges } from './vlan-bridge.ts';
 
 export type { TapSettings };
 
-/** Longest interface name: IFNAMSIZ less its closing zero. */
+/** Maximum interface name length, which is IFNAMSIZ minus the terminating NUL. */
 const nameLimit = 15;
 
 export interface TapOptions extends TapSettings {
-  /** The user that may open the device: that of QEMU. */
+  /** UID that may open the device, which is the UID of QEMU. */
   readonly uid: number;
-  /** Data folder of the node that makes it; see tap-owner.ts. */
+  /** Data directory of the owning node. See tap-owner.ts. */
   readonly dataDir: string;
-  /** Default and for 1: that of the bridge. */
+  /** If omitted or 1, the bridge's MTU is used. */
   readonly mtu?: number | undefined;
-  /** True: QEMU opens it several times, once a queue. */
+  /** Create a multi-queue tap, which QEMU opens once per queue. */
   readonly multiQueue?: boolean | undefined;
 }
 
-/** `tap100i0` is the host's end of net0 of guest 100. */
+/** Returns the tap name for a network device, such as `tap100i0` for net0 of guest 100. */
 export function tapName(vmid: number, index: number): string {
   const name = `tap${vmid}i${index}`;
   if (name.length > nameLimit) {
@@ -49,8 +49,8 @@ export function tapName(vmid: number, index: number): string {
 }
 
 /**
- * Makes a tap, puts it into its bridge and VLAN, limits its rate and takes it up. A tap of that name left by a guest
- * that ended is replaced. Firewall rules for it have to be in place before. Rejects as makePort does.
+ * Creates a tap, attaches it to its bridge and VLAN, applies its rate limit and brings it up. A leftover tap
+ * with the same name is replaced. Its firewall rules must already be loaded. Rejects like `createBridgePort`.
  */
 export async function createTap(name: string, options: TapOptions): Promise<void> {
   const { bridge, uid } = options;
@@ -62,19 +62,22 @@ export async function createTap(name: string, options: TapOptions): Promise<void
 }
 
 export interface PortOptions extends TapSettings {
-  /** Data folder of the node that makes it; see tap-owner.ts. */
+  /** Data directory of the owning node. See tap-owner.ts. */
   readonly dataDir: string;
   readonly mtu: number;
-  /** Lines of `ip -batch` that make the device. */
+  /** `ip -batch` commands that create the device. */
   readonly make: readonly string[];
-  /** Stays down: the cable is unplugged. */
+  /** Leave the device down, like an unplugged cable. */
   readonly down?: boolean;
 }
 
 /**
- * Makes the host's end of a network device a port of its bridge: where the network device has neither VLAN nor limit,
- * by one process. Rejects with RyokanError 'not-found' (no such bridge), 'state' (another node's guest has a device of
- * that name), 'unsupported' (what the kernel lacks) or 'failed'; nothing stays then.
+ * Creates the host side of a network device and attaches it to its bridge. Without a VLAN or rate limit, this
+ * takes a single `ip` process. Nothing is left behind on failure. Rejects with RyokanError:
+ * - 'not-found' if the bridge does not exist.
+ * - 'state' if another node's guest uses a device with that name.
+ * - 'unsupported' if the kernel lacks a feature.
+ * - 'failed' otherwise.
  */
 export async function makePort(name: string, options: PortOptions): Promise<void> {
   const { bridge, dataDir, mtu } = options;
@@ -111,8 +114,8 @@ export async function makePort(name: string, options: PortOptions): Promise<void
 }
 
 /**
- * Changes bridge, VLANs and rate of a tap in use; the guest notices nothing but the new network. What is not given is
- * as for a new tap: no tag, no limit. Rejects as createTap does, and then the old settings may hold in part.
+ * Changes the bridge, VLANs and rate limit of a tap in use, transparently to the guest. Omitted settings are
+ * reset to no tag and no limit. Rejects like `createTap`, in which case the change may be partially applied.
  */
 export async function configureTap(name: string, settings: TapSettings): Promise<void> {
   demandBridge(settings.bridge);
@@ -136,27 +139,26 @@ export async function configureTap(name: string, settings: TapSettings): Promise
   await removeUnusedVlanBridges();
 }
 
-/**
- * Makes a device a port of a bridge and of its VLANs. Rejects with what iproute2 says, or as `ensureVlanBridge` does.
- */
+/** Attaches a device to a bridge and its VLANs. Rejects with iproute2's error, or like `ensureVlanBridge`. */
 export async function connectPort(
   name: string,
   settings: Omit<TapSettings, 'rate'>,
   up: boolean,
 ): Promise<void> {
   const port = await portOf(settings);
-  // Down meanwhile: a new port of a bridge is in VLAN 1 at first, and no packet is to get into a VLAN not its own.
+  // Keep the device down during the change. A new bridge port starts in VLAN 1, so packets could otherwise
+  // leak into the wrong VLAN.
   await batch('ip', [`link set dev ${name} down`, `link set dev ${name} master ${port.bridge}`]);
   if (port.vlanAware) await batch('bridge', portVlanCommands(name, settings));
   if (up) await setTapLink(name, true);
 }
 
-/** Unplugs or plugs the host's end: the guest's packets go nowhere while it is unplugged. */
+/** Sets the host side up or down. The guest's packets are dropped while it is down. */
 export async function setTapLink(name: string, up: boolean): Promise<void> {
   await run('ip', ['link', 'set', 'dev', name, up ? 'up' : 'down']);
 }
 
-/** Removes a tap and what was made for it; no error when it is not there. Another node's tap stays. */
+/** Removes a tap and its helper devices. Does nothing if it does not exist or belongs to another node. */
 export async function removeTap(name: string, dataDir: string): Promise<void> {
   const devices = [name, shaperName(name)].filter(interfaceExists);
   if (devices.length === 0 || !isOwnDevice(name, dataDir)) return;
@@ -164,14 +166,14 @@ export async function removeTap(name: string, dataDir: string): Promise<void> {
     try {
       await run('ip', ['link', 'delete', 'dev', device]);
     } catch (error) {
-      // Gone in the meantime: a QEMU that ended took it along.
+      // Ignore the error if the device has disappeared in the meantime because QEMU exited.
       if (interfaceExists(device)) throw error;
     }
   }
   await removeUnusedVlanBridges();
 }
 
-/** Throws RyokanError 'not-found' when the node has no such bridge. */
+/** Throws RyokanError 'not-found' if the bridge does not exist on this node. */
 export function demandBridge(bridge: string): void {
   if (isBridge(bridge) || isSwitch(bridge)) return;
   const text = interfaceExists(bridge)
@@ -182,7 +184,7 @@ export function demandBridge(bridge: string): void {
   throw new RyokanError('not-found', text, { context: { bridge } });
 }
 
-/** The bridge that the tap becomes a port of, and whether the port gets VLANs there. */
+/** Returns the bridge to attach the tap to and whether the port needs VLAN settings there. */
 async function portOf(settings: TapSettings): Promise<{ bridge: string; vlanAware: boolean }> {
   const { bridge, tag, trunks } = settings;
   if (isVlanAware(bridge)) return { bridge, vlanAware: true };
@@ -210,7 +212,10 @@ async function portOf(settings: TapSettings): Promise<{ bridge: string; vlanAwar
   };
 }
 
-/** False too where the kernel has no VLAN filtering. */
+/**
+ * Returns true if VLAN filtering is enabled on the bridge, and false if it is off or the kernel does not
+ * support it.
+ */
 export function isVlanAware(bridge: string): boolean {
   const file = `/sys/class/net/${bridge}/bridge/vlan_filtering`;
   return existsSync(file) && readFileSync(file, 'utf8').trim() === '1';
@@ -251,8 +256,8 @@ function firstLine(cause: unknown): string {
 const tunDevice = '/dev/net/tun';
 
 /**
- * The mode that udev gives this device on Debian. Without udev only root may open it, and QEMU is not root. Opening it
- * gives no rights: the kernel then hands over only interfaces that belong to the caller.
+ * Sets /dev/net/tun to mode 0666, as udev does on Debian. Without udev only root can open it, and QEMU does
+ * not run as root. This is safe because the kernel lets a process attach only to interfaces that it owns.
  */
 function letEverybodyOpenTun(): void {
   const { mode } = statSync(tunDevice);

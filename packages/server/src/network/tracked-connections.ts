@@ -1,20 +1,24 @@
 /**
- * Connections of a guest in the kernel's connection tracking. The firewall lets answers pass because it knows the connection; on another
- * node it does not, until the guest itself sends something. So a migration takes them along, as lines of `conntrack --output save`.
+ * Transfers a guest's conntrack entries during migration, as lines of `conntrack --output save`. The firewall
+ * accepts replies only for tracked connections, so the target node would otherwise drop them until the guest
+ * sends a packet.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '../host/process/exec.ts';
 
-/** How `conntrack` is run; tests do so in a network namespace. */
+/** Runs `conntrack`. Tests substitute a version that runs in a network namespace. */
 export type RunConntrack = (args: readonly string[]) => Promise<string>;
 
 const runHere: RunConntrack = async (args) => (await run('conntrack', args, { timeout: 10_000 })).stdout;
 
 const families = ['ipv4', 'ipv6'] as const;
 
-/** Connections from and to these addresses. Those with translated addresses are left out: the other node has another address. */
+/**
+ * Returns the connections from and to the given addresses. NAT connections are skipped, because the target
+ * node has a different address.
+ */
 export async function trackedConnections(
   addresses: readonly string[],
   conntrack: RunConntrack = runHere,
@@ -34,10 +38,13 @@ function isOf(line: string, own: ReadonlySet<string>): boolean {
   return !isTranslated && (own.has(source) || own.has(destination));
 }
 
-/** `-A -t 300 -u ASSURED -s 192.0.2.1 …`: nothing but options with plain values, one connection a line. */
+/**
+ * Matches one saved connection, such as `-A -t 300 -u ASSURED -s 192.0.2.1 …`. Only options with plain values
+ * are allowed.
+ */
 const savedLine = /^-A(?: --?[a-z][a-z-]*(?: [\w.:,/]+)?)+$/;
 
-/** Makes connections of another node known to this one. */
+/** Loads connections from another node into this node's conntrack table. */
 export async function trackConnections(
   lines: readonly string[],
   conntrack: RunConntrack = runHere,
@@ -55,8 +62,8 @@ export async function trackConnections(
 }
 
 /**
- * Forgets the connections of a guest that is gone. When it comes back they would be far behind, and the kernel would take its packets for
- * forged ones. Those with this node itself go on.
+ * Deletes the conntrack entries of a guest that has left the node. If the guest returned, the stale entries
+ * would make the kernel treat its packets as invalid. Connections with this node itself are kept.
  */
 export async function forgetConnections(
   addresses: readonly string[],
@@ -66,7 +73,7 @@ export async function forgetConnections(
   const staying = (await trackedConnections(addresses, conntrack)).filter((line) =>
     ownAddresses.some((address) => line.includes(` ${address} `)),
   );
-  // It ends with 1 when there are none.
+  // conntrack exits with 1 if no entries match.
   for (const address of addresses)
     for (const end of ['--src', '--dst']) await conntrack(['--delete', end, address]).catch(() => {});
   await trackConnections(staying, conntrack);

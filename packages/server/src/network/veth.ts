@@ -1,16 +1,16 @@
 /**
- * Pairs of virtual network interfaces: the host's end is a port of the bridge, as a tap is (tap.ts changes and removes
- * it); the other end becomes the container's.
+ * Creates veth pairs for containers. The host end is a bridge port like a tap, and tap.ts changes and removes
+ * it. The other end is moved into the container.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../host/process/exec.ts';
 import { makePort, type PortOptions } from './tap.ts';
 
-/** Longest interface name: IFNAMSIZ less its closing zero. */
+/** Maximum interface name length, which is IFNAMSIZ minus the terminating NUL. */
 const nameLimit = 15;
 
-/** `veth100i0` is the host's end of net0 of container 100. */
+/** Returns the name of the host end, such as `veth100i0` for net0 of container 100. */
 export function vethName(vmid: number, index: number): string {
   const name = `veth${vmid}i${index}`;
   if (name.length > nameLimit) {
@@ -24,7 +24,10 @@ export function vethName(vmid: number, index: number): string {
   return name;
 }
 
-/** Makes a pair; returns the name of the container's end, still on the host. Rejects as makePort does. */
+/**
+ * Creates a veth pair and returns the name of the container end, which is still in the host's namespace.
+ * Rejects like `createBridgePort`.
+ */
 export async function createVeth(name: string, options: Omit<PortOptions, 'make'>): Promise<string> {
   const peer = name.replace(/^veth/, 'vetp');
   await makePort(name, {
@@ -34,7 +37,7 @@ export async function createVeth(name: string, options: Omit<PortOptions, 'make'
   return peer;
 }
 
-/** Gives the container's end to the network of a process, under the name that it has there, and takes it up. */
+/** Moves the container end into the network namespace of a process, renames it and brings it up. */
 export async function moveIntoContainer(
   device: string,
   pid: number,

@@ -1,11 +1,14 @@
-/** vhost-net: the kernel moves the packets of a virtio network device, without a copy through QEMU. */
+/**
+ * Detects vhost-net, with which the kernel handles the packets of a virtio network device without copying
+ * them through QEMU.
+ */
 import { closeSync, constants, openSync, statSync } from 'node:fs';
 
 const device = '/dev/vhost-net';
 
 /**
- * Can a process of this user and group use vhost-net? Debian gives the device to the group kvm. Opening it loads the
- * kernel's module; where that is missing, the device is there and cannot be opened.
+ * Returns true if this user and group can use vhost-net. Debian grants the device to the kvm group. The
+ * device is also opened as a test, because it can exist even if its kernel module cannot be loaded.
  */
 export function canUseVhost(user: { readonly uid: number; readonly gid: number }): boolean {
   try {

@@ -1,7 +1,8 @@
 /**
- * VLANs of guests on a bridge that is not VLAN-aware: each gets a bridge of its own (`vmbr0v5`) on VLAN devices of the
- * physical ports, or on a port of Open vSwitch, where VLAN 0 stands for guests without a tag. It is made with the first guest's
- * network device in that VLAN and goes with the last.
+ * Provides guest VLANs on bridges that are not VLAN-aware. Each VLAN gets its own bridge (such as `vmbr0v5`),
+ * which is connected to VLAN devices on the physical ports or to an Open vSwitch port. With Open vSwitch,
+ * VLAN 0 is used for untagged guests. A VLAN bridge is created for the first guest interface in the VLAN and
+ * removed with the last one.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -13,7 +14,10 @@ import { vlanBridgeCommands, vlanBridgeName, vlanDevice } from './tap-plan.ts';
 
 const aliasOf = (bridge: string, tag: number) => `ryokan vlan ${tag} of ${bridge}`;
 
-/** Name of the bridge for a VLAN, made when it is not there. Rejects with RyokanError 'unsupported' or 'failed'. */
+/**
+ * Returns the name of the bridge for a VLAN, creating the bridge if it does not exist. Rejects with
+ * RyokanError 'unsupported' or 'failed'.
+ */
 export async function ensureVlanBridge(bridge: string, tag: number): Promise<string> {
   const name = vlanBridgeName(bridge, tag);
   if (name === undefined) {
@@ -40,7 +44,7 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
   try {
     await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, facts).join('\n')}\n` });
   } catch (cause) {
-    // Another guest's start may have been quicker by a moment.
+    // Another guest that is starting concurrently may have created the bridge first.
     if (isBridge(name) && bridgePorts(name).length === uplinks.length) return name;
     await removeParts(name, { bridge, tag });
     throw vlanError(bridge, tag, cause);
@@ -62,7 +66,7 @@ async function makeOnSwitch(name: string, of: VlanOfBridge): Promise<string> {
   return name;
 }
 
-/** Removes bridges of VLANs that no guest uses any more. */
+/** Removes VLAN bridges that are no longer used by any guest. */
 export async function removeUnusedVlanBridges(): Promise<void> {
   for (const name of readdirSync('/sys/class/net')) {
     const of = vlanBridgeOf(name);
@@ -76,15 +80,18 @@ interface VlanOfBridge {
   readonly tag: number;
 }
 
-/** The bridge and VLAN that a bridge was made for by `ensureVlanBridge`; undefined for all others. */
+/**
+ * Returns the parent bridge and VLAN tag of a bridge created by `ensureVlanBridge`, or undefined for any
+ * other device.
+ */
 export function vlanBridgeOf(name: string): VlanOfBridge | undefined {
   const [, tag, bridge] = /^ryokan vlan (\d+) of (\S+)$/.exec(aliasText(name)) ?? [];
   return tag === undefined || bridge === undefined ? undefined : { bridge, tag: Number(tag) };
 }
 
 /**
- * Connects the bridges of VLANs to the ports that their bridges have now, after these have changed. Returns a line for
- * each that was changed.
+ * Reconnects the VLAN bridges after the ports of their parent bridges have changed. Returns one message per
+ * updated VLAN bridge.
  */
 export async function refreshVlanBridges(): Promise<AnyText[]> {
   const changed: AnyText[] = [];
@@ -152,7 +159,7 @@ function vlanError(bridge: string, tag: number, cause: unknown): RyokanError {
       );
 }
 
-/** A port that leads out of the node; all others are guests' ends. */
+/** Returns true if the port connects to the outside network rather than to a guest. */
 function isUplink(port: string): boolean {
   return !/^(tap|veth|fwpr|fwln|ifb)\d/.test(port);
 }

@@ -1,4 +1,6 @@
-/** What runs the guests of this node: the result of the self-test, or the node's setting. */
+/**
+ * Tracks which accelerator this node uses for its guests, as determined by the self-test or the node setting.
+ */
 import { join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -28,14 +30,17 @@ export class NodeAccelerator {
     return this.result;
   }
 
-  /** Tests, unless an earlier result still holds. Never rejects: a test that fails means emulation. */
+  /**
+   * Runs the self-test unless a cached result is still valid. Never rejects. If the test fails, the node
+   * falls back to emulation.
+   */
   async test(setting: AcceleratorSetting, force = false): Promise<AcceleratorResult> {
     this.result = await this.find(setting, force);
     this.onChange(this.result);
     return this.result;
   }
 
-  /** Stores the node's setting and tests again. */
+  /** Saves the accelerator setting of the node and reruns the self-test. */
   async set(setting: AcceleratorSetting): Promise<AcceleratorResult> {
     await changeSettings(this.paths, { accelerator: setting });
     return this.test(setting, true);

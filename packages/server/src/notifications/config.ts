@@ -1,6 +1,7 @@
 /**
- * `notifications.cfg`: targets (`smtp: office`, `sendmail: mail-to-root`) and matchers, in the format of Proxmox VE. Keys that
- * stand for lists have a line for each value. Passwords stand under the same heads in `priv/notifications.cfg`.
+ * Reads and writes `notifications.cfg`, which holds targets (`smtp: office`, `sendmail: mail-to-root`) and
+ * matchers in the Proxmox VE format. List-valued keys have one line per value. Passwords are stored in
+ * `priv/notifications.cfg` under the same section headers.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -18,7 +19,7 @@ export const notificationSecrets = 'priv/notifications.cfg';
 export const targetTypes = ['sendmail', 'smtp'] as const;
 export type TargetType = (typeof targetTypes)[number];
 
-/** What is there without a document. */
+/** Built-in target and matcher, which exist even without a config file. */
 const builtins: readonly Section[] = [
   {
     type: 'sendmail',
@@ -50,7 +51,10 @@ export function originOf(section: Section): Origin {
   return text(builtin) === text(section) ? 'builtin' : 'modified-builtin';
 }
 
-/** Those of a type, or all; built-in ones included. */
+/**
+ * Returns the sections of the given type, or all sections if `type` is omitted. Includes the built-in
+ * sections.
+ */
 export function notificationSections(store: ConfigStore, type?: string): Section[] {
   return withBuiltins(parseSections(store.get(notificationsCfg)?.text ?? '')).filter(
     (one) => type === undefined || one.type === type,
@@ -62,7 +66,10 @@ const withBuiltins = (sections: readonly Section[]): Section[] => [
   ...builtins.filter((one) => !sections.some((other) => isSame(one, other))),
 ];
 
-/** Throws RyokanError 'not-found'. */
+/**
+ * Returns the section with the given ID. If `type` is undefined, looks for a target of any type. Throws
+ * RyokanError 'not-found' if there is no match.
+ */
 export function requireSection(store: ConfigStore, type: string | undefined, id: string): Section {
   const found = notificationSections(store, type).find(
     (one) => one.id === id && (type !== undefined || one.type !== 'matcher'),
@@ -80,7 +87,7 @@ export function passwordOf(store: ConfigStore, { type, id }: Section): string | 
   return secret && sectionValue(secret, 'password');
 }
 
-/** Replaces a section, or removes it with undefined. */
+/** Replaces a section with the result of `edit`, or removes the section if `edit` returns undefined. */
 export async function writeSection(
   store: ConfigStore,
   { type, id }: Pick<Section, 'type' | 'id'>,
@@ -98,7 +105,7 @@ export async function writeSection(
   });
 }
 
-/** Undefined removes it. */
+/** Stores the password of a target, or removes it if `password` is undefined. */
 export async function writePassword(
   store: ConfigStore,
   { type, id }: Pick<Section, 'type' | 'id'>,

@@ -1,4 +1,4 @@
-/** Which targets are told of an event. Pure. */
+/** Pure functions that evaluate matchers to decide which targets are notified of an event. */
 import { parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
 
@@ -9,13 +9,13 @@ export interface NotificationEvent {
   readonly severity: Severity;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** `type`, `hostname`, `job-id` and what else matchers may look at. */
+  /** Metadata that matchers can test, such as `type`, `hostname` and `job-id`. */
   readonly fields: Readonly<Record<string, string>>;
   readonly subject: string;
   readonly text: string;
 }
 
-/** Names of the targets, each once. */
+/** Returns the names of the enabled targets that should receive the event, without duplicates. */
 export function targetsOf(sections: readonly Section[], event: NotificationEvent): string[] {
   const isOn = (section: Section) => sectionValue(section, 'disable') !== '1';
   const matching = sections.filter((one) => one.type === 'matcher' && isOn(one) && matches(one, event));
@@ -36,7 +36,10 @@ function matches(matcher: Section, event: NotificationEvent): boolean {
   return found !== (sectionValue(matcher, 'invert-match') === '1');
 }
 
-/** `exact:type=vzdump,replication`, `regex:hostname=^pve`. A field that the event does not have never matches. */
+/**
+ * Parses a field rule such as `exact:type=vzdump,replication` or `regex:hostname=^pve`. A rule never matches
+ * an event that lacks the field.
+ */
 export function parseFieldRule(
   text: string,
 ): { readonly field: string; readonly test: (value: string) => boolean } | undefined {
@@ -57,7 +60,10 @@ function matchesField(text: string, fields: NotificationEvent['fields']): boolea
   return value !== undefined && rule?.test(value) === true;
 }
 
-/** `mon..fri 8:00-17:30`; days and time may each be left out. */
+/**
+ * Parses a time range such as `mon..fri 8:00-17:30` into a predicate. Either the days or the times may be
+ * omitted.
+ */
 export function parseTimes(text: string): ((time: Date) => boolean) | undefined {
   const [, days, from, to] =
     /^(?:([a-z.,]+)(?:\s+|$))?(?:(\d{1,2}(?::\d\d)?)-(\d{1,2}(?::\d\d)?))?$/i.exec(text.trim()) ?? [];
@@ -67,7 +73,7 @@ export function parseTimes(text: string): ((time: Date) => boolean) | undefined 
     return hour * 60 + minute;
   };
   try {
-    // The days are those of a schedule.
+    // Weekdays use the same syntax as job schedules.
     const schedule = days === undefined ? undefined : parseCalendarEvent(`${days} 00:00`);
     return (time) => {
       const now = time.getHours() * 60 + time.getMinutes();

@@ -1,4 +1,7 @@
-/** Which targets an event reaches, and emails that arrive at a mail server of the test, also when that was away. */
+/**
+ * Tests notification matching and email delivery to a mock mail server, including retries after the server
+ * was down.
+ */
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
@@ -78,7 +81,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** Says yes to everything and keeps what it was told. */
+/** Starts a mock SMTP server that accepts every command and records the data it receives. */
 function mailServer(port = 0): Promise<{ server: Server; port: number; heard: string[] }> {
   const heard: string[] = [];
   const server = createServer((socket) => {
@@ -137,7 +140,7 @@ test('an email waits for a mail server that is away, and has its login', async (
   expect(text).toContain('RCPT TO:<it@example.com>');
   expect(text).toContain(Buffer.from('\0ryokan\0secret').toString('base64'));
   expect(text).toMatch(/Subject: =\?UTF-8\?/);
-  // After two days it is too late.
+  // Undelivered messages are dropped after two days.
   await notify({ store, paths: { root: folder } }, event({ time: Date.now() }));
   await outbox.flush(Date.now() + 49 * 3600_000);
   expect(await readdir(join(folder, 'outbox'))).toEqual([]);

@@ -1,6 +1,6 @@
 /**
- * Notifications on their way: any process of the node puts them into the outbox, the daemon sends them. A mail server that is
- * down delays them, for up to two days.
+ * Queue of outgoing notifications. Any process on the node can add a notification, and the daemon sends it.
+ * If the mail server is down, delivery is retried for up to two days.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
@@ -16,18 +16,20 @@ import { type NotificationEvent, targetsOf } from './match.ts';
 import { sendEvent } from './send.ts';
 
 interface Waiting {
-  /** A target by its name, or one that nobody has defined. */
+  /** Name of a configured target, or an ad hoc target that is not in the config. */
   readonly target: string | Section;
   readonly event: NotificationEvent;
 }
 
-/** How often the daemon looks, and how long it tries (ms). */
+/** Polling interval of the outbox and, below, the maximum time for which delivery is retried, in ms. */
 const every = 20_000;
 const longest = 48 * 3600_000;
 
 const folderOf = (root: string): string => join(root, 'outbox');
 
-/** Tells all targets whose matchers want the event. `root`: the node's data folder. */
+/**
+ * Queues the event for every target selected by a matcher. `paths.root` is the data directory of the node.
+ */
 export async function notify(
   { store, paths }: { readonly store: ConfigStore; readonly paths: { readonly root: string } },
   event: NotificationEvent,
@@ -36,7 +38,7 @@ export async function notify(
     await put(paths.root, { target, event });
 }
 
-/** By the mail program of the node, to these addresses. */
+/** Queues the event for delivery to the given addresses through the local sendmail program. */
 export async function notifyAddresses(
   { paths }: { readonly paths: { readonly root: string } },
   mailto: readonly string[],
@@ -55,7 +57,7 @@ async function put(root: string, waiting: Waiting): Promise<void> {
 export class Outbox {
   private timer: NodeJS.Timeout | undefined;
   private isBusy = false;
-  /** Messages of which the log already says why they wait. */
+  /** Paths of the messages whose delivery failure has already been logged. */
   private readonly reported = new Set<string>();
 
   constructor(
@@ -75,7 +77,7 @@ export class Outbox {
     clearInterval(this.timer);
   }
 
-  /** Tries all messages once. */
+  /** Makes one delivery attempt for each queued message. */
   async flush(now = Date.now()): Promise<void> {
     if (this.isBusy) return;
     this.isBusy = true;

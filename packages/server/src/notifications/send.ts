@@ -8,12 +8,12 @@ import type { ConfigStore } from '../config-store/store.ts';
 import { passwordOf } from './config.ts';
 import type { NotificationEvent } from './match.ts';
 
-/** Port of a mail server by the encryption of the connection. */
+/** Default SMTP port for each encryption mode. */
 const ports: Readonly<Record<string, number>> = { insecure: 25, starttls: 587, tls: 465 };
-/** How long the server may take for each step (ms). */
+/** Timeout for each step of the SMTP exchange, in ms. */
 const patience = 30_000;
 
-/** Rejects with what the mail server or program said. */
+/** Sends the event by email. On failure, rejects with the error message from the mail server or sendmail. */
 export async function sendEvent(
   store: ConfigStore,
   target: Section,
@@ -36,7 +36,7 @@ export async function sendEvent(
     subject: event.subject,
     text: event.text,
     date: new Date(event.time),
-    // What an event says is text, and names no file or page to be sent along.
+    // Event content is plain text and must never cause a file or URL to be fetched and attached.
     disableFileAccess: true,
     disableUrlAccess: true,
     headers: { 'Auto-Submitted': 'auto-generated' },
@@ -55,7 +55,10 @@ export async function sendEvent(
   }
 }
 
-/** The library is large, and most nodes rarely send anything. */
+/**
+ * Creates the mail transport for a target. Imports nodemailer lazily because it is large and most nodes
+ * rarely send email.
+ */
 async function transportOf(store: ConfigStore, target: Section) {
   const { createTransport } = await import('nodemailer');
   if (target.type === 'sendmail')
@@ -75,12 +78,15 @@ async function transportOf(store: ConfigStore, target: Section) {
   });
 }
 
-/** The addresses of a target, each once. A name without a domain is a user of the node's mail system. */
+/**
+ * Returns the recipient addresses of a target, without duplicates. A name without a domain refers to a local
+ * user on the node.
+ */
 export function recipientsOf(store: ConfigStore, target: Section): string[] {
   const { users } = readUserConfig(store);
   const ofUsers = sectionValues(target, 'mailto-user').flatMap((id) => {
     const email = users.get(id)?.email;
-    // Mail to root is what every system has.
+    // Fall back to the local root mailbox, which exists on every system.
     return email ? [email] : id === 'root@pam' && target.type === 'sendmail' ? ['root'] : [];
   });
   return [...new Set([...sectionValues(target, 'mailto'), ...ofUsers])];

@@ -1,24 +1,27 @@
-/** Two copies of a disk on two nodes are compared by the digests of their parts, so that only what differs is sent. */
+/**
+ * Compares two copies of a disk on different nodes by hashing fixed-size parts, so that only the differing
+ * parts are sent.
+ */
 
 import { sha256OnThread } from '../host/native/sha256.ts';
 import { longestRange, type NbdClient } from '../storage/nbd/client.ts';
 import { longestRecord } from './increment.ts';
 
 export const digestSize = 32;
-/** Parts that are read and digested at the same time. */
+/** Number of parts that are read and hashed concurrently. */
 const ahead = 4;
 
 export interface DiskPart {
   readonly offset: number;
   readonly length: number;
   readonly digest: Buffer;
-  /** Absent: zeros. */
+  /** Absent if the part is all zeros. */
   readonly data?: Buffer;
 }
 
 export type ReadDisk = Pick<NbdClient, 'size' | 'extents' | 'read'>;
 
-/** A disk as if it had this size (bytes): without its end, or with zeros behind it. */
+/** Returns a view of the disk that is truncated or zero-padded to `size` bytes. */
 export function withSize(disk: ReadDisk, size: number): ReadDisk {
   if (disk.size === size) return disk;
   return {
@@ -35,7 +38,7 @@ export function withSize(disk: ReadDisk, size: number): ReadDisk {
   };
 }
 
-/** The whole disk, part by part. */
+/** Yields every part of the disk in order, with its digest. */
 export async function* digestedParts(disk: ReadDisk, signal: AbortSignal): AsyncGenerator<DiskPart> {
   const parts: Promise<DiskPart>[] = [];
   const hasData = await partsWithData(disk);
@@ -43,7 +46,7 @@ export async function* digestedParts(disk: ReadDisk, signal: AbortSignal): Async
     signal.throwIfAborted();
     const offset = index * longestRecord;
     const part = partOf(disk, offset, Math.min(longestRecord, disk.size - offset), isData === 1);
-    // Looked at when its turn comes.
+    // Avoid an unhandled rejection. The error surfaces when the part is awaited.
     part.catch(() => {});
     parts.push(part);
     if (parts.length >= ahead) yield (await parts.shift()) as DiskPart;
@@ -71,7 +74,7 @@ function digestOfZeros(length: number): Promise<Buffer> {
   return known;
 }
 
-/** 1 for each part that is not known to be zeros. */
+/** Returns one flag per part, which is 1 unless the part is known to be all zeros. */
 async function partsWithData(disk: ReadDisk): Promise<Uint8Array> {
   const parts = new Uint8Array(Math.ceil(disk.size / longestRecord));
   for (let offset = 0; offset < disk.size; ) {

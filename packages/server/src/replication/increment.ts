@@ -1,6 +1,8 @@
 /**
- * What has changed on the disks of a guest, as a stream and as a file: records of a head and data, the last one an end. Numbers
- * are big-endian: kind (1 byte), disk (2), offset (8), length (4). The data of a mark is JSON.
+ * Defines the increment format, which encodes the changes to a guest's disks both on the wire and in a file.
+ * An increment is a sequence of records, terminated by an end record. Each record has a big-endian header of
+ * kind (1 byte), disk (2), offset (8) and length (4), followed by its data. The data of a snapshot mark is
+ * JSON.
  */
 
 import type { NbdClient } from '../storage/nbd/client.ts';
@@ -10,22 +12,25 @@ import type { ReplicaSnapshot } from './target/snapshots.ts';
 
 const kinds = { data: 1, zeros: 2, end: 3, mark: 4 } as const;
 const headSize = 15;
-/** Most data of one record (bytes). */
+/** Maximum data size of one record. */
 export const longestRecord = 1024 ** 2;
 
 export interface IncrementRecord {
-  /** Number of the disk in the offer. */
+  /** Index of the disk in the offer. */
   readonly disk: number;
   readonly offset: number;
   readonly length: number;
-  /** Absent: zeros. */
+  /** Absent if the range is all zeros. */
   readonly data?: Buffer;
 }
 
-/** The disks of this snapshot show it now, so that it can be taken. What follows leads to later states. */
+/**
+ * Marks the position in the stream at which the disks match a snapshot, so that the target can take it. The
+ * records that follow belong to later states.
+ */
 export interface SnapshotMark {
   readonly snapshot: ReplicaSnapshot;
-  /** Of all disks from then on, by their numbers (bytes). */
+  /** Sizes of all disks from this point on, in bytes, by disk index. */
   readonly sizes: readonly number[];
 }
 
@@ -54,7 +59,10 @@ function head(kind: number, disk: number, offset: number, length: number): Buffe
   return bytes;
 }
 
-/** All records up to the end. Rejects when that is missing: then the increment is not whole. */
+/**
+ * Yields all parts up to the end record. Rejects if the end record is missing, which means that the increment
+ * is incomplete.
+ */
 export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementPart> {
   for (;;) {
     const bytes = await input.read(headSize);
@@ -75,7 +83,7 @@ export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementP
   }
 }
 
-/** Writes a record to its disk; writing it again changes nothing. */
+/** Writes a record to its disk. Idempotent. */
 export async function applyRecord(
   disk: Pick<NbdClient, 'write' | 'writeZeroes'>,
   { offset, length, data }: IncrementRecord,

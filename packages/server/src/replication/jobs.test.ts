@@ -42,7 +42,7 @@ it('repeats a failed run after longer and longer pauses', () => {
   expect([0, 1, 2, 3, 4, 9].map(minutes)).toEqual([5, 5, 10, 15, 30, 30]);
   expect(nextSync(job, noState)).toBe(0);
   expect(nextSync(disabled, noState)).toBeUndefined();
-  // What is to go does not wait.
+  // A job marked for removal runs immediately.
   expect(nextSync({ ...disabled, removal: 'full' }, { ...state, failures: 9 })).toBe(0);
 });
 

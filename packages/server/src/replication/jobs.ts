@@ -1,6 +1,7 @@
 /**
- * Replication jobs: `replication.cfg`, sections `local: VMID-NUMBER` as in Proxmox VE. How far a job is stands in
- * `replication-state/VMID-NUMBER.json`, for all nodes: one of them may have to go on with the copy.
+ * Stores replication jobs in `replication.cfg`, in `local: VMID-NUMBER` sections as in Proxmox VE. Each job's
+ * progress is stored in `replication-state/VMID-NUMBER.json`. It is shared with all nodes because another
+ * node may have to start the guest from the replica.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
@@ -25,43 +26,48 @@ export interface ReplicationJob {
   readonly id: string;
   readonly vmid: number;
   readonly target: string;
-  /** Node that the guest was on when the job last ran: after a failover it becomes the target. */
+  /** Node that the guest was on when the job last ran. It becomes the target after a failover. */
   readonly source: string | undefined;
   readonly schedule: string;
-  /** MB/s. */
+  /** Rate limit in MB/s. */
   readonly rate: number | undefined;
   readonly isDisabled: boolean;
-  /** It is to go: with the copies (`full`), or without them. */
+  /** Set if the job is marked for removal. `full` also removes the replica, and `local` keeps it. */
   readonly removal: 'local' | 'full' | undefined;
   readonly comment: string | undefined;
 }
 
 export interface ReplicationState {
-  /** Moment that the copy shows; seconds since the epoch, 0 for none. */
+  /** Point in time of the replica, in seconds since the epoch. 0 if there is no replica. */
   readonly lastSync: number;
-  /** Begin of the last run; seconds since the epoch. */
+  /** Start time of the last run, in seconds since the epoch. */
   readonly lastTry: number;
-  /** Of the last run; seconds. */
+  /** Duration of the last run in seconds. */
   readonly duration: number;
-  /** Runs in a row that have failed. */
+  /** Number of consecutive failed runs. */
   readonly failures: number;
   readonly error?: string;
-  /** The error for clients that translate it. */
+  /** Translatable form of the error, for clients. */
   readonly texts?: TextsByProperty;
-  /** Task of the last run. */
+  /** Task ID of the last run. */
   readonly upid?: string;
-  /** Volume ids that the target has, without the bases of linked clones. */
+  /** IDs of the volumes on the target, without the base prefix of linked clones. */
   readonly volumes: readonly string[];
-  /** Node that had the guest before a failover or a migration: its volumes are older states of the present ones. */
+  /**
+   * Node that owned the guest before a failover or migration. Its volumes are older versions of the current
+   * ones.
+   */
   readonly formerNode?: string;
-  /** Of a guest that does not run: when its files were changed last. Nothing new, nothing to copy. */
+  /**
+   * Last modification time of a stopped guest's files. If it has not changed, there is nothing to replicate.
+   */
   readonly unchanged?: string;
 }
 
 export const noState: ReplicationState = { lastSync: 0, lastTry: 0, duration: 0, failures: 0, volumes: [] };
 
 const defaultSchedule = '*/15';
-/** Minutes until a failed run is repeated: longer each time. */
+/** Backoff before retrying a failed run, by number of consecutive failures. */
 const pauses = [5, 10, 15, 30];
 
 export function replicationJobs(store: Pick<ConfigStore, 'get'>): ReplicationJob[] {
@@ -113,12 +119,15 @@ export async function writeReplicationState(
   });
 }
 
-/** Times that a transaction is tried again after somebody else's change. */
+/** Maximum number of attempts for a transaction that conflicts with concurrent changes. */
 const mostAttempts = 20;
 
 /**
- * The guest is on the target of its job by now: from there it is copied back to the node that it came from. `copy`: what that node has of it. Without it
- * nothing is done when the job goes in the other direction already, since that node may have said what it has.
+ * Swaps a job's source and target after the guest has moved to the target node. `copy` describes the replica
+ * that remains on the former source.
+ *
+ * Without `copy`, this does nothing if the job is already reversed, because the former source may have
+ * recorded its replica in the meantime.
  */
 export async function reverseJob(
   store: ConfigStore,
@@ -160,7 +169,7 @@ export async function requestReplicaRemoval(store: ConfigStore, vmid: number, au
   );
 }
 
-/** Forgets a job and its state. */
+/** Deletes a job and its state. */
 export async function forgetReplicationJob(store: ConfigStore, id: string, author: string): Promise<void> {
   await changeSections(store, replicationCfg, { author }, (sections) =>
     sections.filter((one) => one.id !== id),
@@ -168,7 +177,7 @@ export async function forgetReplicationJob(store: ConfigStore, id: string, autho
   await store.commit([], [{ path: statePath(id), text: null }], { author });
 }
 
-/** When a job is to run next; milliseconds since the epoch. Undefined: never. */
+/** Returns the time of a job's next run in ms since the epoch, or undefined if it will never run. */
 export function nextSync(job: ReplicationJob, state: ReplicationState): number | undefined {
   if (job.removal) return 0;
   if (job.isDisabled) return undefined;
@@ -179,18 +188,18 @@ export function nextSync(job: ReplicationJob, state: ReplicationState): number |
   return nextEvent(parseCalendarEvent(job.schedule), last);
 }
 
-/** Minutes. */
+/** Default for the maximum age of a replica that a guest may be started from. */
 const defaultMaxAge = 60;
 
 interface WantedReplica {
   readonly vmid: number;
   readonly node: string;
   readonly volids: readonly string[];
-  /** Its age does not matter. */
+  /** If true, the age limit is ignored. */
   readonly atAnyAge: boolean;
 }
 
-/** Why a guest cannot go on from its copy on `node`; undefined: it can. */
+/** Returns the reason why a guest cannot be started from its replica on `node`, or undefined if it can. */
 export function replicaObstacle(
   store: Pick<ConfigStore, 'get'>,
   { vmid, node, volids, atAnyAge }: WantedReplica,
@@ -209,7 +218,10 @@ export function replicaObstacle(
   )`its copy on node '${node}' is ${minutes} minutes old, and the limit is ${limit} (datacenter option 'replication', max-age)`;
 }
 
-/** The copy of these volumes on `node`: its age in milliseconds; undefined when that node has none. */
+/**
+ * Returns the age in ms of the replica on `node`, or undefined if that node has no replica of all these
+ * volumes.
+ */
 export function replicaAge(
   store: Pick<ConfigStore, 'get'>,
   vmid: number,

@@ -1,4 +1,4 @@
-/** The nodes of a replication begin with a line of JSON each. */
+/** Reads the line of JSON with which each node starts a replication connection. */
 
 import { endedEarly } from '../storage/streams/format.ts';
 import type { ByteReader } from '../util/byte-reader.ts';

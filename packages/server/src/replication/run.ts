@@ -1,4 +1,4 @@
-/** One run of a replication job, and what it leaves for the next one and for people. */
+/** Runs a replication job once, stores its state for the next run, and reports failures. */
 
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { replicationFields } from '@ryokan/api/schema/cluster-options.ts';
@@ -25,7 +25,10 @@ import { sendVm } from './source/send.ts';
 import { sendContainer } from './source/send-container.ts';
 import { adoptReplica } from './target/promote.ts';
 
-/** People are told of the first failure in a row, and of each one after so many more. */
+/**
+ * A notification is sent for the first of a series of failures, and again after each further batch of this
+ * many.
+ */
 const reportEvery = 10;
 
 export async function runReplication(services: GuestServices, id: string, task: TaskContext): Promise<void> {
@@ -65,7 +68,10 @@ export async function runReplication(services: GuestServices, id: string, task: 
   }
 }
 
-/** The guest goes on from its copy here. From now on it is copied back to the node that it was on. */
+/**
+ * Completes a failover by adopting the local replica as the guest. The job is then reversed to replicate to
+ * the guest's former node.
+ */
 async function settleFailover(
   services: GuestServices,
   { id, vmid }: ReplicationJob,
@@ -74,13 +80,14 @@ async function settleFailover(
 ): Promise<void> {
   await guestLock(services, type, vmid, task, async () => {
     const { store, settings } = services;
-    // A migration may have done it, which had the lock before.
+    // A migration that held the lock before us may already have reversed the job.
     const job = replicationJobs(store).find((one) => one.id === id);
     if (job?.target !== settings.node || guestOwner(store, vmid)?.node !== settings.node) return;
     try {
       await adoptReplica(services, vmid, task);
     } finally {
-      // Should that have failed, the next run and each start of the guest try it again.
+      // Reverse the job even if adoption failed. The next run and every start of the guest retry the
+      // adoption.
       await reverseJob(store, job);
     }
     task.log(
@@ -91,12 +98,12 @@ async function settleFailover(
   });
 }
 
-/** Disks by what QEMU knows of changes, trees of files by comparison. */
+/** VM disks are sent based on QEMU's dirty bitmaps. Container file trees are sent by comparison. */
 const senders: Readonly<Record<GuestType, typeof sendVm>> = { qemu: sendVm, lxc: sendContainer };
 
 /**
- * Brings the copy on the node that a guest is about to move to up to date. From now on it is no copy that the guest could go on from: the migration
- * writes to it. The caller holds the guest's lock.
+ * Updates the replica on the node that a guest is about to migrate to. The replica can no longer be used for
+ * failover afterward, because the migration writes to it. The caller must hold the guest lock.
  */
 export async function updateForMigration(
   services: GuestServices,
@@ -108,7 +115,7 @@ export async function updateForMigration(
   const send = senders[guestOwner(store, job.vmid)?.type ?? 'qemu'];
   const { volumes } = await send(services, job, state, networkOf(services), task);
   const { unchanged: _unchanged, ...kept } = state;
-  // Should the migration fail, the next run follows at once.
+  // Reset the timestamps, so that the job runs again immediately if the migration fails.
   await writeReplicationState(store, job.id, { ...kept, volumes, lastSync: 0, lastTry: 0 });
 }
 
@@ -119,7 +126,7 @@ function networkOf({ store }: GuestServices): string | undefined {
 
 async function removeCopy(services: GuestServices, job: ReplicationJob, task: TaskContext): Promise<void> {
   const { id, target, removal } = job;
-  // The guest has moved to its copy.
+  // The guest has moved to the target node, so there is no replica to remove.
   if (target === services.settings.node) return forgetReplicationJob(services.store, id, task.user);
   const keep = removal === 'local';
   const path = `/nodes/${target}/replication/${id}/arrival${keep ? '?keep=1' : ''}`;

@@ -1,4 +1,4 @@
-/** Runs the replication jobs of this node's guests when their time comes, one after the other. */
+/** Runs the replication jobs of this node's guests on schedule, one at a time. */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, lockOf } from '../guests/core/guest-store.ts';
@@ -17,7 +17,7 @@ export interface ReplicationSchedulerParts {
   readonly services: GuestServices;
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
-  /** Runs a job; resolves at its end, whatever that is. */
+  /** Runs a job and resolves when it ends, whether it succeeded or failed. */
   readonly run: (id: string) => Promise<void>;
 }
 
@@ -79,13 +79,14 @@ export class ReplicationScheduler {
       if (owner === undefined && job.target === settings.node) this.forget(job);
       if (owner !== settings.node) continue;
       if (owner === job.target) {
-        // Nobody knows where it came from.
+        // The job cannot be reversed, because the guest's former node is unknown.
         if (job.source === undefined && job.isDisabled && !job.removal) continue;
-        // It goes on from its copy: the run makes that the guest itself, and reverses the job.
+        // The guest has failed over to its replica. The run adopts the replica and reverses the job.
         due.push({ job, time: 0 });
         continue;
       }
-      // It would only fail, and tell people so. Migrations may need the copy of a job that is to go: migration/seed-by-replication.ts.
+      // A run would only fail and send a notification. Also, a migration may still need the replica of a job
+      // that is marked for removal (see migration/seed-by-replication.ts).
       if (['backup', 'migrate'].includes(lockOf(services, job.vmid) ?? '')) continue;
       const time = nextSync(job, replicationState(store, job.id));
       if (time !== undefined && time <= Date.now() && isOnline(job.target)) due.push({ job, time });

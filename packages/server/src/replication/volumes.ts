@@ -1,4 +1,4 @@
-/** Which volumes and snapshots of a guest are replicated. */
+/** Determines which volumes and snapshots of a guest are replicated. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,7 +16,7 @@ import { type ReplicaSnapshot, replicaSnapshots } from './target/snapshots.ts';
 interface Candidate {
   readonly key: string;
   readonly volid: string;
-  /** False: by its option `replicate`. */
+  /** False if the volume has `replicate=0`. */
   readonly isWanted: boolean;
 }
 
@@ -34,7 +34,10 @@ const treesOfContainer = (properties: ConfigProperties): Candidate[] =>
     isWanted: value.replicate !== false,
   }));
 
-/** What a snapshot has beside the present volumes: disks that were detached later, and the memory. */
+/**
+ * Returns the volumes that snapshots refer to, including disks that were detached later and memory state
+ * volumes.
+ */
 function inSnapshots(type: GuestType, { snapshots }: GuestConfigFile): Candidate[] {
   const candidates = type === 'qemu' ? disksOfVm : treesOfContainer;
   return Object.entries(snapshots).flatMap(([name, section]) =>
@@ -54,7 +57,10 @@ export interface ReplicatedGuest {
   readonly snapshots: readonly ReplicaSnapshot[];
 }
 
-/** Volumes that only this node has, and the snapshots that are made of them. `isWhole`: also with those that have replicate=0. */
+/**
+ * Returns the guest's volumes on non-shared storage and the snapshots that contain them. `includeAll` also
+ * includes volumes with replicate=0.
+ */
 export async function replicatedGuest(
   services: GuestServices,
   type: GuestType,
@@ -72,7 +78,7 @@ export async function replicatedGuest(
     );
   const present = type === 'qemu' ? disksOfVm(file.properties) : treesOfContainer(file.properties);
   const found = new Map<string, Candidate>();
-  // What a volume is now decides, not what it was in a snapshot.
+  // The current config comes first, so its options take precedence over those in snapshots.
   for (const one of [...present, ...inSnapshots(type, file)]) {
     const volid = withoutBase(one.volid);
     if (!found.has(volid)) found.set(volid, { ...one, volid });

@@ -1,4 +1,7 @@
-/** Live changes for the Web UI and the CLI: what the daemon publishes, and one stream per listener. */
+/**
+ * Live events for the web UI and the CLI. The daemon publishes events, and each listener receives its own
+ * stream.
+ */
 
 import type { Call } from '../api/handler-table.ts';
 import { maySeeTask, taskRow } from '../api/policy/task-access.ts';
@@ -8,34 +11,36 @@ import type { TaskRow } from '../tasks/tasks.ts';
 import type { ResourceRow } from './resources.ts';
 
 export interface LiveEvent {
-  /** resource, task, config, log, warning. */
+  /** One of `resource`, `task`, `config`, `log` or `warning`. */
   readonly type: string;
-  /** What this caller is told; undefined when it is none of theirs. */
+  /** Returns the payload for this caller, or undefined if the caller may not see the event. */
   readonly dataFor: (call: Call) => unknown;
-  /** Only for streams that follow this task. */
+  /** If set, the event is sent only to streams that follow this task. */
   readonly upid?: string;
-  /** What has changed, for the other nodes: a row of /cluster/resources, a task of this node. */
+  /** The changed /cluster/resources row or local task, for replication to the other nodes. */
   readonly resource?: ResourceRow;
   readonly task?: TaskRow;
 }
 
-/** A task has begun, ended or come further. */
+/** Builds the event for a task that has started, made progress or finished. */
 export const taskEvent = (row: TaskRow): LiveEvent => ({
   type: 'task',
   dataFor: (call) => (maySeeTask(call, row) ? taskRow(row) : undefined),
 });
 
-/** Milliseconds. */
 const keepAliveEvery = 25_000;
 
-/** Returns how to stop, or undefined when there is nothing to follow. */
+/**
+ * Starts following a task log. Returns a function that stops following, or undefined if there is no log to
+ * follow.
+ */
 type FollowLog = (onLines: (data: unknown) => void) => (() => void) | undefined;
 type Listener = (event: LiveEvent) => void;
 
 export class EventHub {
   private readonly listeners = new Set<Listener>();
 
-  /** True when somebody listens: building an event can be spared otherwise. */
+  /** True if there are listeners. Publishers can skip building an event otherwise. */
   get active(): boolean {
     return this.listeners.size > 0;
   }
@@ -50,8 +55,9 @@ export class EventHub {
   }
 
   /**
-   * text/event-stream for one caller; with `upid` also that task's log lines. It ends with the caller's login: a ticket
-   * that has run out, a user who was disabled or removed. `followLog` brings the log when the task is one of another node.
+   * Returns a text/event-stream for one caller. If `upid` is set, the stream includes that task's log lines.
+   * `followLog` supplies the log if the task runs on another node. The stream closes when the caller's ticket
+   * expires or the user is disabled or removed.
    */
   stream(call: Call, upid: string | undefined, followLog: FollowLog = () => undefined): StreamSource {
     return (send, signal) =>
@@ -73,9 +79,9 @@ export class EventHub {
           const data = event.dataFor(call);
           if (data !== undefined) write(event.type, data);
         };
-        // An error of one listener must not reach the publisher or the other listeners.
+        // An error in one listener must not affect the publisher or the other listeners.
         const unsubscribe = this.subscribe(guarded('an event stream', pass, () => end()));
-        // Proxies and browsers drop a silent connection; a comment line keeps it.
+        // Proxies and browsers drop idle connections, so send an SSE comment line as a keepalive.
         const keepAlive = setInterval(
           guarded(
             'an event stream',
@@ -90,7 +96,7 @@ export class EventHub {
       });
   }
 
-  /** Ends the streams whose callers are no longer logged in; after a change of users or tokens. */
+  /** Closes the streams of callers that are no longer logged in. Call this after users or tokens change. */
   checkLogins(): void {
     this.publish({ type: 'login', dataFor: () => undefined });
   }

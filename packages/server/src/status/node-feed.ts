@@ -1,7 +1,8 @@
 /**
- * What this node tells the others of itself, over one long-lived stream to each: its rows of /cluster/resources and its
- * tasks. All of it first, then twice a second what has changed; a message without a change says that the node is well. A
- * listener that reads slowly is cut off by the gateway and begins anew, so that it holds up nobody.
+ * Streams this node's /cluster/resources rows and tasks to the other nodes, over one long-lived stream per
+ * peer. A stream starts with a full snapshot, followed by changes twice per second. An empty update serves as
+ * a heartbeat. The gateway disconnects a slow reader, which then starts over, so that it cannot block the
+ * others.
  */
 
 import type { StreamSource } from '../api/reply.ts';
@@ -11,17 +12,17 @@ import type { EventHub, LiveEvent } from './events.ts';
 import type { ResourceRow, ResourceTable } from './resources.ts';
 
 export interface NodeNews {
-  /** These are all rows that there are. */
+  /** True if this message is a full snapshot. */
   readonly all?: true;
   readonly rows: readonly ResourceRow[];
-  /** Ids of rows that are gone. */
+  /** IDs of the removed rows. */
   readonly removed: readonly string[];
   readonly tasks: readonly TaskRow[];
 }
 
-/** Milliseconds between two messages. */
+/** Interval between messages in ms. */
 export const newsEvery = 500;
-/** Tasks that a new listener is told of. */
+/** Number of recent tasks included in the initial snapshot. */
 const recentTasks = 50;
 
 export interface NodeFeedParts {
@@ -33,7 +34,7 @@ export interface NodeFeedParts {
 
 export class NodeFeed {
   private readonly listeners = new Set<(text: string) => void>();
-  /** Ids of rows, and tasks by UPID, that have changed since the last message. */
+  /** Row IDs and tasks (by UPID) that have changed since the last message. */
   private readonly changed = new Set<string>();
   private readonly tasks = new Map<string, TaskRow>();
   private stop: (() => void) | undefined;
@@ -58,7 +59,10 @@ export class NodeFeed {
       });
   }
 
-  /** Collects changes as long as somebody listens. */
+  /**
+   * Starts collecting and broadcasting changes. Returns a function that stops it, which is called when the
+   * last listener leaves.
+   */
   private begin(): () => void {
     const leave = this.parts.events.subscribe((event) => this.collect(event));
     const timer = setInterval(
@@ -79,7 +83,7 @@ export class NodeFeed {
     if (task) this.tasks.set(task.upid, task);
   }
 
-  /** One text for all. */
+  /** Serializes the pending changes once and sends them to all listeners. */
   private tell(): void {
     const { node, resources } = this.parts;
     const rows: ResourceRow[] = [];

@@ -1,10 +1,13 @@
-/** Why a node of the cluster counts as offline, as far as the others can know. */
+/** Classifies why a cluster node is offline, as far as its peers can tell. */
 import { ConnectError } from '../host/net/peer-https-agent.ts';
 
 export const offlineReasons = ['silent', 'stopped', 'stranger', 'refused'] as const;
 /**
- * `silent`: no answer at all; `stopped`: the machine runs, Ryokan on it does not; `stranger`: something else answers at its
- * address; `refused`: it answers, but not to this node.
+ * Possible reasons:
+ * - `silent`: there is no response.
+ * - `stopped`: the host is up, but Ryokan is not running.
+ * - `stranger`: a server with a different certificate responds at the node's address.
+ * - `refused`: the node responds but rejects this node's request.
  */
 export type OfflineReason = (typeof offlineReasons)[number];
 

@@ -1,17 +1,22 @@
-/** Nodes of the first release with clusters have no stream of news: during an upgrade they are asked for their rows instead. */
+/**
+ * Nodes on the first release with cluster support have no peer update stream. During an upgrade, their
+ * resource rows are polled instead.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askNode, type NodeRequest } from '../cluster/rpc/node-request.ts';
 import type { NodeAddress } from '../host/net/peer-https-agent.ts';
 import type { NodeNews } from './node-feed.ts';
 import type { ResourceRow } from './resources.ts';
 
-/** Milliseconds between two questions, and for an answer. */
 const every = 2000;
 const patience = 2500;
 
 export const olderNodeUrl = (node: string): string => `/api2/json/nodes/${node}/resources`;
 
-/** Asks until `isOlder` no longer holds or the node does not answer, which rejects. `headers` makes those of one call. */
+/**
+ * Polls the node until `isOlder` returns false. Rejects if the node does not respond. `headers` builds the
+ * headers for each request.
+ */
 export async function pollOlderNode(
   node: NodeAddress,
   request: Pick<NodeRequest, 'url' | 'signal' | 'identity'> & { readonly signal: AbortSignal },

@@ -1,6 +1,7 @@
 /**
- * The other nodes of the cluster as they show themselves: each over a stream of its own (node-feed.ts), so that a slow
- * or dead one holds up nobody. A node that is silent for `silence` counts as offline.
+ * Tracks the state of the other cluster nodes. Each peer is read over its own stream (node-feed.ts), so that
+ * a slow or dead node does not block the others. A node that sends nothing for `offlineAfterMs` is considered
+ * offline.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
@@ -19,13 +20,16 @@ import { type OfflineReason, offlineReason } from './offline-reason.ts';
 import { olderNodeUrl, pollOlderNode } from './older-node.ts';
 import type { ResourceTable } from './resources.ts';
 
-/** Milliseconds without a word after which a node is shown as offline: people see it within 5 s. */
+/**
+ * Time in ms without a message after which a node is marked offline. It is chosen so that users see the
+ * change within 5 s.
+ */
 const silence = 3500;
-/** Milliseconds between two looks at who is silent, and between two attempts to reach a node. */
+/** Interval in ms between liveness checks, and between reconnection attempts. */
 const every = 500;
-/** On whose behalf this node asks the others. */
+/** Identity that this node uses for its own requests to other nodes. */
 const thisNode: PassHolder = { user: rootUser, remote: '' };
-/** Tasks of each node that are kept. */
+/** Maximum number of tasks kept per node. */
 const keptTasks = 50;
 
 export interface PeersParts {
@@ -40,12 +44,12 @@ export interface PeersParts {
 
 interface Peer {
   readonly end: AbortController;
-  /** Milliseconds since the epoch. */
+  /** Time of the last message, in ms since the epoch. */
   heard: number;
-  /** `new`: not heard of yet, and not given up either. */
+  /** `new` means that no message has arrived yet and the timeout has not expired. */
   state: 'new' | 'online' | 'offline';
   reason: OfflineReason;
-  /** By UPID, in the order of their last change. */
+  /** Tasks by UPID, ordered by their last change. */
   readonly tasks: Map<string, TaskRow>;
 }
 
@@ -71,19 +75,19 @@ export class Peers {
     return node === this.parts.node || this.peers.get(node)?.state === 'online';
   }
 
-  /** Names of the members that do not answer. */
+  /** Returns the names of the members that are not responding. */
   offline(): string[] {
     return Object.keys(this.parts.membership.members?.nodes ?? {}).filter((node) => !this.isOnline(node));
   }
 
-  /** Recent tasks of the other nodes. */
+  /** Returns the recent tasks of the other nodes. */
   tasks(): TaskRow[] {
     return [...this.peers.values()].flatMap(({ tasks }) => [...tasks.values()]);
   }
 
   /**
-   * The log of a task of another node as it grows, as `caller` may see it: `onLines` gets what the event `log` carries.
-   * Undefined when the task is not one of another node.
+   * Follows the log of another node's task on behalf of `caller`, passing the payload of each `log` event to
+   * `onLines`. Returns a function that stops following, or undefined if the task does not belong to a peer.
    */
   followLog(upid: string, caller: PassHolder, onLines: (data: unknown) => void): (() => void) | undefined {
     const node = parseUpid(upid)?.node ?? '';
@@ -99,7 +103,9 @@ export class Peers {
     return () => end.abort();
   }
 
-  /** The present members of the cluster, and those that have been silent for too long. */
+  /**
+   * Syncs the peer list with the cluster members and marks peers offline that have been silent for too long.
+   */
   private look(): void {
     const { membership, resources, node: self } = this.parts;
     const nodes = Object.keys(membership.members?.nodes ?? {}).filter((node) => node !== self);
@@ -110,7 +116,7 @@ export class Peers {
     }
     resources.keepNodes(new Set(nodes));
     const now = Date.now();
-    // This process itself stood still: nobody was silent meanwhile.
+    // If this process was stalled, do not count the stall as silence from the peers.
     const late = Math.max(0, now - this.lastLook - 2 * every);
     this.lastLook = now;
     for (const node of nodes) {
@@ -139,7 +145,7 @@ export class Peers {
     this.parts.resources.setOffline(node, peer.reason);
   }
 
-  /** Reads the node's stream, and again after each end, until it leaves the cluster. */
+  /** Reads the node's stream and reconnects whenever it ends, until the node leaves the cluster. */
   private async follow(node: string, peer: Peer): Promise<void> {
     const { signal } = peer.end;
     const url = `/api2/json/nodes/${node}/news`;

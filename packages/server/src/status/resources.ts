@@ -1,6 +1,7 @@
 /**
- * The rows of /cluster/resources, kept ready: a change of one object replaces one row and its JSON text, and the answer
- * for callers who may see everything is built once and kept until something changes.
+ * In-memory table behind /cluster/resources. A change to an object replaces only its row and that row's
+ * cached JSON. The response for callers who may see everything is built once and cached until something
+ * changes.
  */
 
 import { powerState } from '@ryokan/api/guest-actions.ts';
@@ -32,34 +33,34 @@ export interface ResourceSources {
   readonly guests: () => GuestIndex;
   readonly monitor: () => GuestMonitor;
   readonly sampler: () => Sampler;
-  /** The IP address of a running guest, once it is known. */
+  /** Returns the IP address of a running guest, if it is known. */
   readonly address: (vmid: number) => string | undefined;
   readonly events: EventHub;
 }
 
 export class ResourceTable {
   private readonly rows = new Map<string, ResourceRow>();
-  /** JSON text of rows by id, as far as somebody has asked for it since they changed. */
+  /** Cached JSON of each row by ID. Filled on demand and invalidated when the row changes. */
   private readonly texts = new Map<string, string>();
-  /** Ready answers by filter ('' for all). */
+  /** Cached responses by filter, with '' for no filter. */
   private readonly kept = new Map<string, ReadyReply>();
-  /** The pool of each guest that is in one. */
+  /** Pool name by VMID. */
   private pools: ReadonlyMap<number, string> = new Map();
 
-  /** State of each guest under high availability. */
+  /** HA state by VMID, for guests managed by HA. */
   private haStates: ReadonlyMap<number, string> = new Map();
 
-  /** Rows of guests as the other nodes show them, by id. */
+  /** Guest rows reported by the other nodes, by ID. */
   private readonly remoteGuests = new Map<string, ResourceRow>();
 
   constructor(private readonly sources: ResourceSources) {}
 
-  /** Rows of this node alone: what it shows the others. */
+  /** Returns this node's own rows, which it publishes to the other nodes. */
   own(): ResourceRow[] {
     return this.list().filter((row) => row.node === this.sources.node);
   }
 
-  /** Another node does not answer: what was running there may be running still. */
+  /** Marks a node as offline and its resources as unknown, because its guests may still be running. */
   setOffline(node: string, reason: OfflineReason): void {
     this.put({ id: `node/${node}`, type: 'node', node, status: 'offline', level: '', reason });
     for (const row of this.list()) {
@@ -69,7 +70,7 @@ export class ResourceTable {
     }
   }
 
-  /** Takes over all that another node shows. */
+  /** Replaces all rows of another node with a full snapshot. */
   setNode(node: string, rows: readonly ResourceRow[]): void {
     const present = new Set(rows.map(({ id }) => id));
     const gone = this.list().filter((row) => row.node === node && !present.has(row.id));
@@ -80,7 +81,7 @@ export class ResourceTable {
     );
   }
 
-  /** Takes over what has changed at another node. */
+  /** Applies an incremental update from another node. */
   changeNode(node: string, rows: readonly ResourceRow[], removed: readonly string[]): void {
     for (const id of removed) {
       const row = this.rows.get(id);
@@ -95,7 +96,7 @@ export class ResourceTable {
     }
   }
 
-  /** Forgets nodes that have left the cluster. */
+  /** Removes the rows of nodes that have left the cluster. */
   keepNodes(others: ReadonlySet<string>): void {
     for (const row of this.list()) {
       if (row.node === undefined || row.node === this.sources.node || others.has(row.node) || isGuest(row))
@@ -119,7 +120,10 @@ export class ResourceTable {
     return this.rows.get(id);
   }
 
-  /** The rows as a caller may see them. For those who may see all it is the same buffer until something changes. */
+  /**
+   * Returns a response with the rows that the caller may see. Callers who may see everything share one cached
+   * buffer until something changes.
+   */
   answer(call: Call, filter?: ResourceFilter): ReadyReply {
     if (!seesAll(call)) {
       const shown = this.list(filter).map((row) => shownTo(call, row));
@@ -138,7 +142,7 @@ export class ResourceTable {
   }
 
   private text(row: ResourceRow): string {
-    // What is shown to some only in part is not the row of the table.
+    // A redacted copy of a row must not use the cached JSON.
     if (this.rows.get(row.id) !== row) return JSON.stringify(row);
     let text = this.texts.get(row.id);
     if (text === undefined) {
@@ -148,7 +152,7 @@ export class ResourceTable {
     return text;
   }
 
-  /** Brings one guest's row up to date with its configuration and state. */
+  /** Refreshes a guest's row from its config and state. */
   updateGuest(vmid: number): void {
     const guest = this.sources.guests().get(vmid);
     if (guest) this.put(this.guestRow(guest));
@@ -170,14 +174,16 @@ export class ResourceTable {
     };
   }
 
-  /** A guest of another node: its configuration is known here, its state only from there. */
+  /**
+   * Builds the row for a guest on another node from the shared config and the state reported by that node.
+   */
   private remoteRow(guest: GuestSummary): ResourceRow {
     const row = { ...guestRow(this.sources, guest), status: 'unknown' };
     const shown = this.remoteGuests.get(row.id);
     return shown?.node === guest.node ? { ...row, ...shown } : row;
   }
 
-  /** The pools there are, with the guests that are in them. */
+  /** Updates the pool rows and each guest's pool membership. */
   setPools(pools: ReadonlyMap<string, { readonly vms: ReadonlySet<number> }>): void {
     const before = this.pools;
     this.pools = new Map([...pools].flatMap(([id, { vms }]) => [...vms].map((vmid) => [vmid, id] as const)));
@@ -197,7 +203,7 @@ export class ResourceTable {
       if (before.get(vmid) !== states.get(vmid)) this.updateGuest(vmid);
   }
 
-  /** After a measurement: running guests and the node itself. */
+  /** Refreshes the rows of this node and its running guests after a metrics sample. */
   updateMeasured(): void {
     this.updateNode();
     for (const { vmid } of this.sources.monitor().all()) this.updateGuest(vmid);
@@ -283,7 +289,7 @@ export class ResourceTable {
   }
 }
 
-/** The row as the caller may see it; undefined when it is none of theirs. */
+/** Returns the row as the caller may see it, or undefined if the caller may not see it at all. */
 export function shownTo(call: Call, row: ResourceRow): ResourceRow | undefined {
   if (row.type === 'node' && !call.can(`/nodes/${row.node}`, ['Sys.Audit'])) return withoutMeasurements(row);
   return maySee(call, row) ? row : undefined;
@@ -299,12 +305,17 @@ function maySee(call: Call, row: ResourceRow): boolean {
   return row.type === 'node' || call.can('/', ['Sys.Audit']);
 }
 
-/** That a node is there and works is no secret; what it has and does is. */
+/**
+ * Redacts a node row. Any user may see that the node exists and whether it is online, but not its capacity or
+ * usage.
+ */
 function withoutMeasurements({ id, type, node, status, reason }: ResourceRow): ResourceRow {
   return { id, type, node, status, level: '', ...(reason ? { reason } : {}) };
 }
 
-/** May the caller see every row there can be, and all of it, so that none has to be looked at? */
+/**
+ * Returns whether the caller may see every possible row in full, in which case per-row checks can be skipped.
+ */
 function seesAll(call: Call): boolean {
   return (
     call.canEverywhere(['VM.Audit', 'Sys.Audit', 'Pool.Audit']) &&
@@ -312,7 +323,7 @@ function seesAll(call: Call): boolean {
   );
 }
 
-/** `texts` are those of the English properties. */
+/** Compares two rows. Ignores `texts`, which only mirrors the English string properties. */
 function same(a: ResourceRow, b: ResourceRow): boolean {
   const keys = Object.keys(a) as (keyof ResourceRow)[];
   return keys.length === Object.keys(b).length && keys.every((key) => a[key] === b[key] || key === 'texts');
@@ -336,7 +347,8 @@ function guestRow(sources: ResourceSources, guest: GuestSummary): ResourceRow {
     vmid: guest.vmid,
     name: guest.name,
     node: guest.node,
-    // As in the public API: a guest that stands still is `paused` here, while status/current says running.
+    // As in the public API, a paused guest has the status `paused` here, while status/current reports
+    // `running`.
     status: running ? (standsStill(running) ? 'paused' : 'running') : 'stopped',
     template: guest.template ? 1 : 0,
     cpu: running ? sample.cpus / Math.max(1, guest.cpus) : 0,

@@ -70,7 +70,7 @@ describe('storages', () => {
     await symlink(root, path);
     expect(await outcome(demandStorageFolders(context, storage(path)))).toBe('closed');
     await rm(path);
-    // A link to what does not exist yet leads there all the same.
+    // A dangling symlink is still resolved to its target.
     await symlink(join(root, 'state/new'), path);
     expect(await outcome(demandStorageFolders(context, storage(path)))).toBe('state');
   });

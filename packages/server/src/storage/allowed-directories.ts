@@ -1,7 +1,7 @@
 /**
- * Which folders of the node may be given to storages, directory mappings and mount points. Paths are judged as they
- * really are, without links, when they are defined and again each time that they are used: a user who may write
- * somewhere can put a link there in between.
+ * Decides which host directories may be used by storages, directory mappings and mount points. Paths are
+ * checked with symlinks resolved, both when they are defined and on every use, because a user with write
+ * access could plant a symlink in between.
  */
 import { lstat, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -16,29 +16,32 @@ import type { StorageConfig } from './driver.ts';
 import { isWithin, readStorageConfig } from './relative-paths.ts';
 import { mountPointOf, mountsItself } from './storage-config.ts';
 
-/** Where data is by custom (hier(7)). */
+/** Conventional locations for data, see hier(7). */
 const guestRoots = ['/mnt', '/media', '/srv'] as const;
-/** Besides, where Proxmox VE has its storage `local`. */
+/** Storages may also use the directory of the `local` storage in Proxmox VE. */
 const openRoots = [...guestRoots, '/var/lib/vz'] as const;
 
 export interface FolderContext {
   readonly store: ConfigStore;
   readonly paths: {
-    /** The node's own state. */
+    /** Directory that holds the node's state. */
     readonly root: string;
-    /** The one folder in there that storages may use. */
+    /** The only subdirectory of `root` that storages may use. */
     readonly storage: string;
   };
 }
 
-/** `path` is what people have written, `real` where it leads; `isBase`: only folders below it are read and written. */
+/**
+ * `path` is the path as configured, and `real` is the same path with symlinks resolved. `isBase` means that
+ * only subdirectories are read and written.
+ */
 export interface Folder {
   readonly path: string;
   readonly real: string;
   readonly isBase?: boolean;
 }
 
-/** The path without links, also when its end does not exist yet. */
+/** Resolves all symlinks in a path, even if its last components do not exist yet. */
 export async function realFolder(path: string, links = 0): Promise<string> {
   try {
     return await realpath(path);
@@ -47,7 +50,7 @@ export async function realFolder(path: string, links = 0): Promise<string> {
   }
   const parent = await realFolder(dirname(path), links);
   const place = join(parent, basename(path));
-  // A link to something that does not exist yet: making the folder would follow it.
+  // Resolve dangling symlinks too, because creating the directory would follow them.
   const isLink = await lstat(place).then(
     (stats) => stats.isSymbolicLink(),
     () => false,
@@ -55,12 +58,12 @@ export async function realFolder(path: string, links = 0): Promise<string> {
   return isLink ? realFolder(resolve(parent, await readlink(place)), links + 1) : place;
 }
 
-/** The use of the folder: its kind of approval. */
+/** Purpose of a directory, which selects the list of approvals that applies. */
 type Use = 'storageFolders' | 'guestFolders';
 
 /**
- * A folder for a guest (directory mapping, mount point) at the moment that it gets it; returns where it really is.
- * Throws 'forbidden'.
+ * Checks a directory mapping or mount point just before a guest uses it, and returns its real path. Throws
+ * 'forbidden' if the directory is not allowed.
  */
 export async function demandGuestFolder(context: FolderContext, path: string): Promise<string> {
   const real = await realFolder(path);
@@ -68,12 +71,18 @@ export async function demandGuestFolder(context: FolderContext, path: string): P
   return real;
 }
 
-/** The same while it is defined: root@pam may choose any folder but the node's state, which approves it. */
+/**
+ * Checks a guest directory when it is being defined. root@pam may choose any directory except the node's
+ * state directory, and that choice is recorded as an approval.
+ */
 export async function grantGuestFolder(context: FolderContext, path: string, author: string): Promise<void> {
   await grantFolders(context, 'guestFolders', [{ path, real: await realFolder(path) }], author);
 }
 
-/** The folders of a storage: its path, and where `content-dirs` and links lead from there. Throws 'forbidden'. */
+/**
+ * Checks the path of a storage and its content directories, following `content-dirs` and symlinks. Throws
+ * 'forbidden' if one of them is not allowed.
+ */
 export async function demandStorageFolders(context: FolderContext, config: StorageConfig): Promise<void> {
   await demandFolders(context, 'storageFolders', await storageFolders(config));
 }
@@ -86,7 +95,10 @@ export async function grantStorageFolders(
   await grantFolders(context, 'storageFolders', await storageFolders(config), author);
 }
 
-/** None for a storage that mounts its folder: looking up where that leads could wait for a dead server. */
+/**
+ * Returns the directories of a storage. Returns none for a storage that mounts its own directory, because
+ * resolving the path could hang on an unreachable server.
+ */
 export async function storageFolders(config: StorageConfig): Promise<Folder[]> {
   const { path } = config.properties;
   if (path === undefined || mountsItself(config)) return [];
@@ -114,7 +126,10 @@ const usualFolders = {
   import: 'import',
 };
 
-/** Before the first start with approvals has recorded them, all folders in use count as approved. */
+/**
+ * Throws if a directory is not allowed. The first daemon start records approvals for the directories in use.
+ * Until then, all of them count as approved.
+ */
 async function demandFolders(context: FolderContext, use: Use, folders: readonly Folder[]): Promise<void> {
   await demandOutsideState(context, folders);
   if (readApprovals(context.store)) await demandOpen(context, use, folders);
@@ -150,17 +165,17 @@ async function demandOpen(context: FolderContext, use: Use, folders: readonly Fo
   );
 }
 
-/** Those that only an approval opens. */
+/** Returns the directories that may only be used with an approval. */
 export async function closedFolders(
   context: FolderContext,
   use: Use,
   folders: readonly Folder[],
 ): Promise<Folder[]> {
   const forStorages = use === 'storageFolders';
-  // The roots themselves may be links, as /srv often is.
+  // The roots can be symlinks themselves, as /srv often is.
   const roots = forStorages ? [...openRoots, context.paths.storage] : guestRoots;
   const open = await Promise.all(roots.map((root) => realFolder(root)));
-  // A mapping of a storage's folder gives access to the disks of all guests.
+  // Mapping a storage directory into a guest would expose the disks of all guests.
   const taken = forStorages ? [] : await foldersOfStorages(context);
   return folders.filter(
     ({ real }) =>
@@ -169,13 +184,13 @@ export async function closedFolders(
   );
 }
 
-/** Real paths of those that lie in none of the others. */
+/** Returns the real paths of the directories that are not inside another one in the list. */
 export function topmost(folders: readonly Folder[]): string[] {
   const paths = new Set(folders.map(({ real }) => real));
   return [...paths].filter((path) => ![...paths].some((other) => other !== path && isWithin(path, other)));
 }
 
-/** How long (ms) a storage may keep a folder from being judged: one whose server is gone never answers. */
+/** Timeout for resolving the directories of a storage, which hangs if its server is down. */
 const storagePatience = 3000;
 
 async function foldersOfStorages({ store, paths }: FolderContext): Promise<string[]> {
@@ -191,7 +206,10 @@ async function foldersOfStorages({ store, paths }: FolderContext): Promise<strin
   return all.flat().flatMap(({ real, isBase }: Folder) => (isBase ? [] : [real]));
 }
 
-/** Nobody, root@pam included, gives away keys, passwords and configuration. Throws 'forbidden'. */
+/**
+ * Throws 'forbidden' if a directory would expose the node's keys, passwords or config. This also applies to
+ * root@pam.
+ */
 async function demandOutsideState({ paths }: FolderContext, folders: readonly Folder[]): Promise<void> {
   const [state, open] = await Promise.all([realFolder(paths.root), realFolder(paths.storage)]);
   const inside = folders.find(
@@ -208,12 +226,15 @@ async function demandOutsideState({ paths }: FolderContext, folders: readonly Fo
   );
 }
 
-/** Does the storage's path lie above the node's state? Then its volumes are judged one by one. */
+/**
+ * Returns true if the storage path contains the node's state directory. Each volume of such a storage must be
+ * checked individually.
+ */
 export async function isAboveState({ paths }: FolderContext, path: string | undefined): Promise<boolean> {
   return path !== undefined && isWithin(await realFolder(paths.root), await realFolder(path));
 }
 
-/** Throws 'forbidden' for a volume that leads into the node's state by a link. */
+/** Throws 'forbidden' if the volume path resolves to a location in the node's state directory. */
 export async function demandVolumeOutsideState(context: FolderContext, path: string): Promise<void> {
   await demandOutsideState(context, [{ path, real: await realFolder(path) }]);
 }

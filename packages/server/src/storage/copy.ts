@@ -1,4 +1,4 @@
-/** Copies volumes within the node: images through qemu-img, files as they are. */
+/** Copies volumes within a node. Images are copied with qemu-img, and other files byte for byte. */
 import { rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -22,7 +22,7 @@ export interface CopyServices {
 }
 
 export interface CopyRequest {
-  /** Volume ids. */
+  /** Source and target volume IDs. */
   readonly source: string;
   readonly target: string;
 }
@@ -33,7 +33,10 @@ interface Plan {
   readonly target: VolumeName;
 }
 
-/** Throws when the copy cannot be made: no such volume, another kind, no space, name taken. */
+/**
+ * Throws if the source is missing, the content types differ, the target storage lacks free space, or the
+ * target already exists.
+ */
 export async function checkCopy(services: CopyServices, request: CopyRequest): Promise<void> {
   await plan(services.storage, request);
 }
@@ -58,13 +61,13 @@ async function plan(manager: StorageManager, request: CopyRequest): Promise<Plan
     throw new RyokanError('exists', msg('storage.volumeExists')`volume '${request.target}' already exists`);
   const driver = await manager.driver(storage);
   const { available } = await driver.status();
-  // Holes are not copied.
+  // On thin storage, holes in the source take no space.
   const needed = driver.capabilities.thin ? Math.min(source.used, source.size) : source.size;
   if (needed > available) throw noSpace('the copy', storage, needed, available);
   return { source, storage, target };
 }
 
-/** The task of a copy. */
+/** Copies a volume. Runs as a task. */
 export async function copyVolume(
   services: CopyServices,
   request: CopyRequest,

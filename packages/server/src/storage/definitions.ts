@@ -1,4 +1,4 @@
-/** Defining, changing and removing storages: the rules of POST, PUT and DELETE /storage. */
+/** Creates, updates and deletes storage definitions. Implements POST, PUT and DELETE /storage. */
 import { resolve } from 'node:path';
 import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -26,23 +26,23 @@ import {
 
 const schemas: Readonly<Record<string, TSchema>> = allStorageOptions;
 
-/** Values of properties as parameters have them. */
+/** Property values as they appear in API parameters. */
 export type PropertyValues = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export interface DefinitionContext {
   readonly store: ConfigStore;
   readonly node: string;
   readonly paths: { readonly root: string; readonly storage: string };
-  /** The user who makes the change, for the history. */
+  /** User who makes the change, recorded in the config history. */
   readonly author: string;
 }
 
-/** The document as it counts now. */
+/** Returns the text of the storage config, or the default config if none is stored. */
 function currentText({ store, paths }: Pick<DefinitionContext, 'store' | 'paths'>): string {
   return store.get(storageConfigPath)?.text ?? defaultStorageConfig(paths);
 }
 
-/** All definitions as results show them; `digest` is that of the whole document. */
+/** Returns all storage definitions and the digest of the whole config. */
 export function listDefinitions(context: Pick<DefinitionContext, 'store' | 'paths'>): {
   definitions: StorageConfig[];
   digest: string;
@@ -61,7 +61,10 @@ export interface ShownDefinition {
   [property: string]: unknown;
 }
 
-/** A definition as results carry it: switches as 0 and 1, numbers as numbers, the rest as text. */
+/**
+ * Formats a definition for an API response. Booleans become 0 or 1, integers become numbers, and other values
+ * stay strings.
+ */
 export function showDefinition(config: StorageConfig, digest: string): ShownDefinition {
   const shown: ShownDefinition = { storage: config.storage, type: config.type, digest };
   for (const [key, text] of Object.entries(config.properties)) {
@@ -74,7 +77,10 @@ export function showDefinition(config: StorageConfig, digest: string): ShownDefi
   return shown;
 }
 
-/** Takes secrets out of the values. Of the key for backups, the fingerprint stays; of the master key, that there is one. */
+/**
+ * Separates secrets from the other values. In the plain values, the backup encryption key is replaced by its
+ * fingerprint and the master key by a flag.
+ */
 function withKeys(values: PropertyValues): ReturnType<typeof withoutSecrets<PropertyValues>> {
   const { plain, fresh } = withoutSecrets(values);
   const [key, master] = [fresh['encryption-key'], fresh['master-pubkey']];
@@ -97,7 +103,7 @@ function demandKeyForMaster({ properties }: StorageConfig): void {
   });
 }
 
-/** Defines a storage once it works on this node (where it is meant for it). */
+/** Creates a storage definition. If the storage is enabled on this node, first checks that it works. */
 export async function createDefinition(
   context: DefinitionContext,
   typeName: string,
@@ -184,7 +190,7 @@ export async function removeDefinition(context: DefinitionContext, storage: stri
     return configs.filter((config) => config.storage !== storage);
   });
   await saveSecrets(context.store, storage, noSecrets, context.author);
-  // Mounted as long as a guest has its disks there.
+  // The storage stays mounted if a guest still uses disks on it.
   if (removed && mountsItself(removed) && !rehearsed(`unmounts '${storage}'`))
     await findStorageType(storageTypes, removed.type)
       ?.create(removed, driverHost(context, storage))
@@ -192,7 +198,10 @@ export async function removeDefinition(context: DefinitionContext, storage: stri
       .catch(() => {});
 }
 
-/** What they use is gone on this node: removes the definitions, or this node from those that others have, too. */
+/**
+ * Removes this node from the storages that match `uses`, after their backing device has been removed from the
+ * node. Deletes a definition if no other node is listed in it. Returns the affected storage IDs.
+ */
 export async function removeFromNode(
   context: DefinitionContext,
   uses: (config: StorageConfig) => boolean,
@@ -240,7 +249,7 @@ function demandFree(configs: readonly StorageConfig[], storage: string): void {
   }
 }
 
-/** What would have no effect is refused. */
+/** Throws if an option or content type is not supported by the storage type. */
 function demandOptions(name: string, { options, content }: StorageType, values: PropertyValues): void {
   for (const [key, value] of Object.entries(values))
     if (value !== undefined && !options.includes(key))
@@ -271,7 +280,9 @@ function demandRemovable(key: string, set: Readonly<Record<string, string>>): vo
     throw new ParameterError({ delete: msg('storage.unknownOption')`unknown option '${key}'` });
 }
 
-/** Values as the document holds them: one line each, lists with commas. */
+/**
+ * Converts parameter values to config properties, which are single-line strings with comma-separated lists.
+ */
 function toProperties(values: PropertyValues): Record<string, string> {
   const properties: Record<string, string> = {};
   for (const [key, value] of Object.entries(values)) {
@@ -288,7 +299,10 @@ function toProperties(values: PropertyValues): Record<string, string> {
   return properties;
 }
 
-/** Makes the storage usable here before the definition is saved: what cannot work is refused at once. */
+/**
+ * Activates the storage on this node before its definition is saved, so that a broken definition is rejected
+ * immediately.
+ */
 async function tryOut(
   context: DefinitionContext,
   type: StorageType,
@@ -309,7 +323,8 @@ async function tryOut(
 }
 
 /**
- * A storage fills its folder with files. Root may choose nearly any, but a slip of the keyboard should not end here.
+ * Directories that must not be used for storage. Root may choose almost any path, but a typo should not fill
+ * a system directory with files.
  */
 const systemFolders = [
   '/bin',
@@ -325,7 +340,10 @@ const systemFolders = [
   '/usr',
 ];
 
-/** Some options would do nothing to archives, and people would rely on them. */
+/**
+ * Rejects encryption and immutability options unless deduplication is enabled. They have no effect on
+ * archives, and users would wrongly rely on them.
+ */
 function demandDeduplicated({ type, properties }: StorageConfig): void {
   const canBeOff = storageTypeFacts(type)?.options.includes('deduplicate');
   if (!canBeOff || isOn(properties.deduplicate)) return;

@@ -1,13 +1,13 @@
 /**
- * What the node gives a storage driver beside its definition: a folder while the node runs, and the secrets of the storage,
- * which stand in documents of their own so that nobody who reads storage.cfg sees them.
+ * Provides storage drivers with a runtime directory and the secrets of their storage. Secrets are kept in
+ * separate documents, so that reading storage.cfg does not expose them.
  */
 import { join } from 'node:path';
 import { withClusterLock } from '../cluster/cluster-lock.ts';
 import { type ConfigStore, update } from '../config-store/store.ts';
 import type { DriverHost, StorageSecret } from './driver.ts';
 
-/** Places and formats are those of Proxmox VE. */
+/** Config store path of each secret. Paths and formats match Proxmox VE. */
 const documents = {
   password: (storage: string) => `priv/storage/${storage}.pw`,
   keyring: (storage: string) => `priv/ceph/${storage}.keyring`,
@@ -17,7 +17,7 @@ const documents = {
 
 const secrets = Object.keys(documents) as StorageSecret[];
 
-/** New values of secrets; null removes one. */
+/** New secret values. A null value deletes the secret. */
 export type SecretValues = Readonly<Partial<Record<StorageSecret, string | null>>>;
 
 export interface HostContext {
@@ -27,7 +27,7 @@ export interface HostContext {
   readonly node: string;
 }
 
-/** `fresh`: secrets that are not stored yet. */
+/** Creates the `DriverHost` for a storage. `fresh` holds secrets that have not been saved yet. */
 export function driverHost(
   { store, paths, node }: HostContext,
   storage: string,
@@ -43,7 +43,7 @@ export function driverHost(
   };
 }
 
-/** Takes the secrets out of the parameters of a call. */
+/** Splits request parameters into secrets and plain values. */
 export function withoutSecrets<Values extends object>(
   values: Values,
 ): { readonly plain: Omit<Values, StorageSecret>; readonly fresh: SecretValues } {
@@ -77,7 +77,10 @@ export const noSecrets: SecretValues = {
   'master-pubkey': null,
 };
 
-/** Changes whenever a secret does: a driver made before has the old one. */
+/**
+ * Returns a revision that changes whenever a secret of the storage changes. Drivers created at an earlier
+ * revision hold stale secrets.
+ */
 export function secretsRevision({ store }: Pick<HostContext, 'store'>, storage: string): number {
   return Math.max(...secrets.map((name) => store.get(documents[name](storage))?.revision ?? 0));
 }

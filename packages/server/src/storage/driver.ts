@@ -1,6 +1,6 @@
 /**
- * What a storage backend must do. One driver a backend; capabilities say what it can do, and callers ask those
- * instead of comparing driver names. storage/testing/driver-conformance.ts runs the same checks on every driver.
+ * Interface that every storage backend implements. Callers check a driver's capabilities instead of comparing
+ * driver names. storage/testing/driver-conformance.ts runs the same tests against every driver.
  */
 import type { FileContent, FileFormat, ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import type { MustWait } from '../host/process/pause-when-full.ts';
@@ -8,194 +8,240 @@ import type { TaskContext } from '../tasks/task.ts';
 import type { Datastore } from './datastore/datastore.ts';
 import type { ByteSink, SentState, StreamFormat } from './streams/format.ts';
 
-/** Content types of the public API. `images` are VM disks, `rootdir` container disks. */
+/** Content types of the public API. `images` holds VM disks, and `rootdir` holds container disks. */
 export type ContentType = 'images' | 'rootdir' | 'iso' | 'vztmpl' | 'backup' | 'snippets' | 'import';
 
 export type VolumeFormat = ImageFormat | FileFormat;
 
 export interface StorageCapabilities {
-  /** Content types that the backend can hold at all; a storage's configuration allows some of them. */
+  /** Content types that the backend supports. The config of a storage enables a subset of them. */
   readonly content: readonly ContentType[];
-  /** Formats for new `images` volumes, the default first. */
+  /** Formats for new `images` volumes. The first is the default. */
   readonly imageFormats: readonly VolumeFormat[];
-  /** Images are called `vm-100-disk-0`, not `100/vm-100-disk-0.qcow2`. */
+  /** True if images are named like `vm-100-disk-0` rather than `100/vm-100-disk-0.qcow2`. */
   readonly flatNames: boolean;
-  /** Volumes are files or devices with a local path (false: reached by a QEMU protocol driver). */
+  /**
+   * True if volumes are files or devices with a local path. False if they are accessed through a QEMU
+   * protocol driver.
+   */
   readonly localPath: boolean;
-  /** Several nodes see the same volumes. */
+  /** True if multiple nodes access the same volumes. */
   readonly shared: boolean;
-  /** Formats whose volumes can be snapshotted by the backend or its image format. */
+  /** Formats that support snapshots, either through the backend or through the image format. */
   readonly snapshot: readonly VolumeFormat[];
   /**
-   * The side that makes and removes a snapshot of an image that a running guest has open:
-   * - `qemu`: QEMU inside the image; the driver's own calls are for stopped guests.
-   * - `layers`: the driver puts the state aside and lays an empty image on top, QEMU moves over to that; see `layers`.
-   * - `storage`: the driver, below QEMU, by the same calls as for a stopped guest; the guest is paused meanwhile.
+   * How snapshots are created and deleted while a running guest has the image open:
+   * - `qemu`: QEMU uses internal snapshots. The driver's snapshot methods are only for stopped guests.
+   * - `layers`: The driver keeps the current image as the snapshot and adds an empty overlay, and QEMU
+   *   switches to the overlay. See `layers`.
+   * - `storage`: The driver takes the snapshot underneath QEMU, with the same methods as for a stopped guest.
+   *   The guest is paused meanwhile.
    */
   readonly liveSnapshot: 'qemu' | 'layers' | 'storage';
-  /** Only the newest snapshot can be rolled back to. */
+  /** True if rollback is possible only to the most recent snapshot. */
   readonly rollbackToNewestOnly: boolean;
-  /** Formats from which a linked clone can be made. */
+  /** Formats that support linked clones. */
   readonly linkedClone: readonly VolumeFormat[];
-  /** Formats from whose snapshots a linked clone can be made, with no base. */
+  /** Formats that support linked clones of a snapshot, without a base image. */
   readonly snapshotClone: readonly VolumeFormat[];
   /**
-   * Formats whose linked clones only share space with what they were made of: that may go, and is no parent of theirs.
+   * Formats whose linked clones share blocks with their source but do not depend on it. The source can be
+   * removed and is not reported as their parent.
    */
   readonly independentClones: readonly VolumeFormat[];
   readonly resize: boolean;
-  /** QEMU may open images past the node's page cache (O_DIRECT). */
+  /** True if QEMU may open images with O_DIRECT, bypassing the host page cache. */
   readonly directIo: boolean;
-  /** Space is taken when written, not when allocated. */
+  /** True if volumes are thin-provisioned, so that space is used on write rather than on allocation. */
   readonly thin: boolean;
-  /** A volume's change between two snapshots can be sent (replication). */
+  /** True if the changes between two snapshots of a volume can be sent, as needed for replication. */
   readonly incrementalSend: boolean;
-  /** Content types whose volumes carry notes and a protection mark. */
+  /** Content types whose volumes support notes and the protection flag. */
   readonly attributes: readonly ContentType[];
 }
 
-/** One entry of storage.cfg: `dir: local` and its properties, values as text. */
+/** One section of storage.cfg, such as `dir: local`, with its properties as strings. */
 export interface StorageConfig {
   readonly storage: string;
   readonly type: string;
   readonly properties: Readonly<Record<string, string>>;
 }
 
-/** Space in bytes. */
+/** Usage of a storage. Sizes are in bytes. */
 export interface StorageStatus {
   readonly total: number;
   readonly used: number;
   readonly available: number;
   readonly active: boolean;
-  /** What the disks would take if guests filled them, snapshots left out; where more can be promised than is there. */
+  /**
+   * Total virtual size of the disks, excluding snapshots. Only set for storages that can be overcommitted.
+   */
   readonly provisioned?: number;
-  /** Tasks that fill volumes have to wait: guests would lose what they write to a full pool. Added by the rules above the drivers. */
+  /**
+   * True if tasks that write volumes must pause, because guests would lose writes if the pool filled up. Set
+   * by the rules layer that wraps the drivers.
+   */
   readonly nearlyFull?: boolean;
-  /** Share of the space for metadata that a thin pool has used: without any it stops, like a full one. */
+  /**
+   * Fraction of a thin pool's metadata space that is in use. A pool that runs out of metadata space stops,
+   * just like a full pool.
+   */
   readonly metadata?: number;
 }
 
 export interface VolumeInfo {
-  /** Name within the storage: `100/vm-100-disk-0.qcow2`, `iso/debian.iso`. */
+  /** Volume name within the storage, such as `100/vm-100-disk-0.qcow2` or `iso/debian.iso`. */
   readonly name: string;
   readonly content: ContentType;
   readonly format: VolumeFormat;
-  /** Virtual size in bytes for images, file size otherwise; of a subvolume its limit, 0 for none. */
+  /**
+   * Size in bytes. This is the virtual size of an image, the quota of a subvolume (0 if unlimited), or the
+   * size of any other file.
+   */
   readonly size: number;
-  /** Bytes taken on the backend. */
+  /** Bytes allocated on the backend. */
   readonly used: number;
-  /** Owner of an image. */
+  /** VMID of the guest that owns the image. */
   readonly vmid?: number;
   /** Seconds since the epoch. */
   readonly ctime?: number;
-  /** Name of the volume this one is a linked clone of. */
+  /** For a linked clone, the name of its base volume. */
   readonly parent?: string;
   readonly notes?: string;
   readonly protected?: boolean;
-  /** Of a deduplicated backup: what was found when all of it was read the last time. */
+  /** For a deduplicated backup, the result of the last verification. */
   readonly verified?: 'ok' | 'failed';
-  /** Of an encrypted backup: the fingerprint of its key. */
+  /** For an encrypted backup, the fingerprint of its key. */
   readonly encrypted?: string;
-  /** Seconds since the epoch; until then nobody can remove it. */
+  /** Time before which the volume cannot be removed, in seconds since the epoch. */
   readonly immutableUntil?: number;
 }
 
-/** Notes and the protection mark of a volume; what is absent stays as it is. */
+/** Changes to the notes and protection flag of a volume. Omitted fields are left unchanged. */
 export interface VolumeAttributes {
-  /** Free text; an empty one removes the notes. */
+  /** Free-form text. An empty string removes the notes. */
   readonly notes?: string;
-  /** A protected volume is not removed. */
+  /** A protected volume cannot be removed. */
   readonly protected?: boolean;
 }
 
 export interface AllocateRequest {
   readonly vmid: number;
   readonly format: VolumeFormat;
-  /** Bytes; 0 for a subvolume without a limit. */
+  /** Size in bytes, or 0 for a subvolume without a quota. */
   readonly size: number;
-  /** Name to use (`vm-100-disk-5.qcow2` or `vm-100-cloudinit.qcow2`); the next free disk number when absent. */
+  /**
+   * Volume name, such as `vm-100-disk-5.qcow2` or `vm-100-cloudinit.qcow2`. Defaults to the next free disk
+   * number.
+   */
   readonly name?: string;
-  /** Called with the path of an unfinished file before it is made, so that a dead task's one can be removed. */
+  /**
+   * Called with the path of the staging file before it is created, so that the file can be removed if the
+   * task dies.
+   */
   readonly onStaged?: (path: string) => void;
-  /** Called with the volume's name the moment that it has one; by the manager with its volume id, exactly once. */
+  /**
+   * Called with the volume name as soon as it is assigned. The storage manager calls it exactly once, with
+   * the volume ID.
+   */
   readonly onPlaced?: (name: string) => void;
 }
 
-/** How QEMU opens a volume: the nodes' options of blockdev (file driver level), see the QMP reference. */
+/** QEMU blockdev options for the protocol (file driver) node of a volume. See the QMP reference. */
 export interface QemuBlockSource {
   readonly driver: 'file' | 'host_device' | 'host_cdrom' | 'rbd' | 'iscsi' | 'nfs' | 'nbd';
   readonly [option: string]: string | number | boolean | { readonly type: 'inet'; readonly host: string };
 }
 
-/** A key in a file that root alone can read, and its id in QEMU's options. */
+/** Path of a key file that only root can read, and the ID of the key in QEMU options. */
 export interface KeyFile {
   readonly id: string;
   readonly path: string;
 }
 
-/** An image as QEMU's programs open it: where it is, its format, and which snapshot inside it is meant. */
+/**
+ * Describes how QEMU and its tools open an image, including its location, format and optional internal
+ * snapshot.
+ */
 export interface ImageSource {
   readonly source: QemuBlockSource;
   readonly format: ImageFormat;
-  /** Name of a snapshot that the image itself holds (qcow2); absent for its current state. */
+  /** Name of an internal qcow2 snapshot. If omitted, the current state of the image is used. */
   readonly snapshot?: string;
-  /** Opens an encrypted image; the storage manager adds it. */
+  /** Key for an encrypted image. Added by the storage manager. */
   readonly key?: KeyFile;
-  /** For programs that fill the image; the storage manager adds it where a full storage costs guests their data. */
+  /**
+   * Tells programs that write the image when to pause. The storage manager adds it for storages on which
+   * guests lose data if space runs out.
+   */
   readonly mustWait?: MustWait;
 }
 
 export interface LinkedCloneOptions extends Pick<AllocateRequest, 'onStaged' | 'onPlaced'> {
-  /** Rest on this snapshot of an image that is no base; see capabilities.snapshotClone. */
+  /**
+   * Clone from this snapshot of a regular image instead of from a base image. See
+   * `capabilities.snapshotClone`.
+   */
   readonly snapshot?: string;
 }
 
 export interface RenameOptions extends Pick<AllocateRequest, 'onPlaced'> {
-  /** Name to use (`vm-200-disk-5.qcow2`); the owner's next free disk number when absent. */
+  /** New name, such as `vm-200-disk-5.qcow2`. Defaults to the new owner's next free disk number. */
   readonly name?: string;
 }
 
 /**
- * What QEMU does with the layers of an image that it has open, at the driver's request. `depth` 0 is the layer that the
- * guest writes to, 1 the one below it, and so on.
+ * Operations that a driver can ask QEMU to perform on the backing chain of an open image. `depth` 0 is the
+ * active layer that the guest writes to, 1 is the layer below it, and so on.
  */
 export interface LiveLayers {
-  /** The file of a layer has another name now. */
+  /** Tells QEMU that the file of a layer has been renamed. */
   moved(depth: number, to: QemuBlockSource): Promise<void>;
   /**
-   * Moves what layer `depth` holds into the one below, which takes its place. `replace` gives the lower file the name
-   * of the upper one and is called when both hold the same; from the return on `to` is where the merged layer is.
-   * `backing` is that name as it stands in the header of a layer above.
+   * Commits layer `depth` into the layer below, which then takes its place. `replace` is called once both
+   * layers have the same content, and renames the lower file to the name of the upper one. After it returns,
+   * the merged layer is located at `to`. `backing` is the backing file name by which the layer above refers
+   * to the merged layer.
    */
   commit(depth: number, backing: string, to: QemuBlockSource, replace: () => Promise<void>): Promise<void>;
-  /** Copies what layer `depth` needs from the one below, and takes that out; `backing` is what it rests on then. */
+  /**
+   * Streams data from the layer below into layer `depth` and drops the lower layer from the chain. `backing`
+   * is the new backing file of layer `depth`.
+   */
   stream(depth: number, backing: string | undefined): Promise<void>;
 }
 
-/** Snapshots of a guest that runs, where capabilities.liveSnapshot is `layers`. */
+/** Snapshot operations for running guests, used when `capabilities.liveSnapshot` is `layers`. */
 export interface LayeredSnapshots {
-  /** The layers of the current state, topmost first; all but the first are snapshots, or the base of a linked clone. */
+  /**
+   * Returns the backing chain of the current state, top layer first. Each layer below the top is a snapshot
+   * or the base of a linked clone.
+   */
   chain(name: string): Promise<{ readonly snapshot?: string; readonly source: QemuBlockSource }[]>;
-  /** Whether the image at this path is the one that `snapshot` keeps. */
+  /** Returns true if the image at `path` is the one that stores `snapshot`. */
   keeps(name: string, snapshot: string, path: string): Promise<boolean>;
   /**
-   * Puts the current state aside and lays an empty image on top. QEMU is told by `moved` before the old name means the
-   * new image; then it has to be made to write there.
+   * Turns the current image into the snapshot and creates an empty overlay on top. Notifies QEMU through
+   * `moved` before the overlay takes over the old name. The caller must then switch QEMU to the overlay.
    */
   create(name: string, snapshot: string, live: Pick<LiveLayers, 'moved'>): Promise<void>;
-  /** Undoes `create`, as long as QEMU does not write to the new image; safe to repeat. */
+  /** Rolls back `create`, provided that QEMU is not yet writing to the overlay. Idempotent. */
   takeBack(name: string, snapshot: string, live: Pick<LiveLayers, 'moved'>): Promise<void>;
   delete(name: string, snapshot: string, live: LiveLayers): Promise<void>;
 }
 
 /**
- * Streams in the backend's own format, with snapshots, and with no more than what has changed. Others are made of what
- * every driver can do, see streams/volume-streams.ts.
+ * Sends and receives volumes in the backend's native stream format, which includes snapshots and supports
+ * incremental transfers. Other stream formats are built on the generic driver methods (see
+ * streams/volume-streams.ts).
  */
 export interface BackendStreams {
   readonly format: StreamFormat;
   send(name: string, state: SentState, sink: ByteSink, signal: AbortSignal): Promise<void>;
-  /** Makes a volume of a stream, or brings the one called `name` from the snapshot `base` to a newer state. */
+  /**
+   * Creates a volume from a stream, or applies an incremental stream to the volume `name` on top of the
+   * snapshot `base`.
+   */
   receive(request: ReceiveRequest, input: AsyncIterable<Buffer>, signal: AbortSignal): Promise<string>;
 }
 
@@ -206,85 +252,101 @@ export interface ReceiveRequest extends Pick<AllocateRequest, 'vmid' | 'name' | 
 
 export interface StorageDriver {
   readonly capabilities: StorageCapabilities;
-  /** Its deduplicated backups; absent where there cannot be any. */
+  /** Datastore for deduplicated backups. Absent if the storage does not support them. */
   readonly datastore?: Datastore;
-  /** Makes the backend usable on this node (creates folders, mounts, imports); safe to repeat. */
+  /**
+   * Makes the backend usable on this node, for example by creating directories, mounting or importing a pool.
+   * Idempotent.
+   */
   activate(): Promise<void>;
-  /** Undoes what activate did that others would notice (unmounts). */
+  /** Reverts the externally visible effects of `activate`, such as mounts. */
   deactivate(): Promise<void>;
   status(): Promise<StorageStatus>;
-  /** `nearlyFull` of its status; absent where that never comes. */
+  /** Returns the `nearlyFull` status. Absent if the storage never reports it. */
   isNearlyFull?(): Promise<boolean>;
   list(filter?: { content?: ContentType; vmid?: number }): Promise<VolumeInfo[]>;
-  /** Details of one volume; rejects with RyokanError 'not-found'. */
+  /** Returns the details of a volume. Rejects with RyokanError 'not-found' if it does not exist. */
   info(name: string): Promise<VolumeInfo>;
-  /** Makes an image; returns its name. Rejects with 'no-space', 'exists', 'unsupported'. */
+  /** Creates an image and returns its name. Rejects with 'no-space', 'exists' or 'unsupported'. */
   allocate(request: AllocateRequest): Promise<string>;
-  /** Removes a volume of any content. Rejects with 'state' while linked clones rest on it or while it is protected. */
+  /**
+   * Removes a volume of any content type. Rejects with 'state' if linked clones depend on it or it is
+   * protected.
+   */
   remove(name: string): Promise<void>;
   /**
-   * Makes an image ready to be opened on this node (activates a logical volume, gives a device to the guests' user);
-   * cheap when it is. Absent where nothing is to be done.
+   * Prepares an image to be opened on this node, for example by activating a logical volume or giving the
+   * guest user access to a device. Cheap if the image is already prepared. Absent if the backend needs no
+   * preparation.
    */
   prepare?(name: string): Promise<void>;
   /**
-   * Shuts out every program that has an image open: what it still writes does not arrive, and its locks do not hold up the next one. Absent where
-   * the backend cannot do that for one image alone.
+   * Fences every process that has the image open, so that its writes are rejected and its locks do not block
+   * the next user. Absent if the backend cannot fence a single image.
    */
   seize?(name: string): Promise<void>;
-  /** Local path, for capabilities.localPath. Pure: the volume need not exist. */
+  /**
+   * Returns the local path of a volume. Requires `capabilities.localPath`. Does no I/O, so the volume need
+   * not exist.
+   */
   path(name: string): string;
   blockSource(name: string): QemuBlockSource;
   /**
-   * Grows an image to `size` bytes; shrinking is refused. `isOpen`: a running virtual machine has it open. QEMU grows
-   * the image itself then, and the driver only sees to the room below it, where that does not come by itself.
+   * Grows an image to `size` bytes. Shrinking is rejected. If `isOpen` is true, a running VM has the image
+   * open. QEMU then grows the image itself, and the driver only enlarges the underlying volume if necessary.
    */
   resize(name: string, size: number, isOpen?: boolean): Promise<void>;
   snapshotCreate(name: string, snapshot: string): Promise<void>;
   snapshotDelete(name: string, snapshot: string): Promise<void>;
   snapshotRollback(name: string, snapshot: string): Promise<void>;
   snapshotList(name: string): Promise<string[]>;
-  /** With capabilities.liveSnapshot `layers`. */
+  /** Present if `capabilities.liveSnapshot` is `layers`. */
   readonly layers?: LayeredSnapshots;
-  /** With capabilities.incrementalSend. */
+  /** Present if `capabilities.incrementalSend` is true. */
   readonly streams?: BackendStreams;
   /**
-   * How the state that a snapshot keeps is read. Of a subvolume this is a folder, whose path stands in `filename`.
-   * Rejects with 'not-found', or 'unsupported' like blockSource.
+   * Returns the source for reading a snapshot. For a subvolume, `filename` is the path of a directory.
+   * Rejects with 'not-found', or with 'unsupported' in the same cases as `blockSource`.
    */
   snapshotSource(name: string, snapshot: string): Promise<ImageSource>;
-  /** Turns an image into a base for linked clones; returns the new name (`base-100-disk-0`). */
+  /** Converts an image into a base for linked clones and returns its new name, such as `base-100-disk-0`. */
   makeBase(name: string): Promise<string>;
-  /** A new image of `vmid` on top of `base`; returns its name. */
+  /** Creates a linked clone of `base` that is owned by `vmid`, and returns its name. */
   linkedClone(base: string, vmid: number, options?: LinkedCloneOptions): Promise<string>;
   /**
-   * Gives an image to `vmid`, who may be its owner already, under another name; returns that. A linked clone stays one.
-   * Rejects with 'exists', and with 'state' for a base image. Nobody may have it open.
+   * Renames an image and assigns it to `vmid`, which may be its current owner. Returns the new name. A linked
+   * clone keeps its base. The image must not be open. Rejects with 'exists' if the name is taken and with
+   * 'state' for a base image.
    */
   rename(name: string, vmid: number, options?: RenameOptions): Promise<string>;
   /**
-   * Takes a finished file (an upload, a download) in as a volume of a file content type (iso, vztmpl, import, backup,
-   * snippets). The file is moved where that is possible. Rejects with 'exists' when the name is taken.
+   * Adds a completed upload or download as a volume of a file content type (iso, vztmpl, import, backup,
+   * snippets). The file is moved rather than copied if possible. Rejects with 'exists' if the name is taken.
    */
   adopt(content: ContentType, fileName: string, sourcePath: string, task?: TaskContext): Promise<string>;
-  /** Sets notes and protection. Rejects with 'unsupported' outside capabilities.attributes. */
+  /**
+   * Sets the notes and protection flag. Rejects with 'unsupported' for content types that are not in
+   * `capabilities.attributes`.
+   */
   setAttributes(name: string, attributes: VolumeAttributes): Promise<void>;
   /**
-   * A folder that only root may change, from which adopt need not copy; undefined when the backend has none.
-   * Names in it begin with `.` while they are no volumes.
+   * Returns a directory, writable only by root, from which `adopt` can move files without copying. Returns
+   * undefined if the backend has none. Staged files in it have names that start with `.`.
    */
   stagingFolder(content: FileContent): Promise<string | undefined>;
 }
 
 export type StorageSecret = 'password' | 'keyring' | 'encryption-key' | 'master-pubkey';
 
-/** What a driver gets of the node beside its configuration. */
+/** Services that the node provides to a driver. */
 export interface DriverHost {
-  /** Runs `work` while no other process and no other node of the cluster does what goes by the same name. */
+  /**
+   * Runs `work` while holding the cluster-wide lock `name`, which excludes other processes and other nodes.
+   */
   exclusive<T>(name: string, work: () => Promise<T>): Promise<T>;
-  /** A folder for what the driver keeps while the node runs; it need not exist yet. */
+  /** Directory for the driver's runtime files. It may not exist yet. */
   readonly runFolder: string;
-  /** Undefined when the storage has none. */
+  /** Returns a secret of the storage, or undefined if it is not set. */
   secret(name: StorageSecret): string | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Drivers that do not come with the product: npm packages in the folder `drivers` of the data folder, named in node.json. They run as part
- * of the node, with all its rights. docs/adding-a-storage-driver.md shows one.
+ * Loads third-party storage drivers. They are npm packages in the `drivers` directory of the data directory
+ * and are listed in node.json. They run inside the node's processes with full privileges. See
+ * docs/adding-a-storage-driver.md for an example.
  */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -16,22 +17,22 @@ import { freeDiskNumber } from './images/image-names.ts';
 import { addStorageType, findStorageType, storageTypes } from './registry.ts';
 import { withVolumeRules } from './volumes.ts';
 
-/** What a package gets of the product instead of importing it. */
+/** Helpers passed to a driver package, so that it does not need to import Ryokan. */
 export interface DriverKit {
-  /** An error with a text for people. */
+  /** Creates an error with a user-facing message. */
   error(code: ErrorCode, message: string): Error;
-  /** Runs a program with an array of arguments; rejects when it fails. */
+  /** Runs a program with the given arguments. Rejects if the program fails. */
   readonly run: typeof run;
   readonly parseVolumeName: typeof parseVolumeName;
   readonly formatImageName: typeof formatImageName;
   readonly freeDiskNumber: typeof freeDiskNumber;
-  /** Makes a driver of the commands of a backend with flat names, see storage/drivers/block-base.ts. */
+  /** Creates a driver from a backend with flat volume names. See storage/drivers/block-base.ts. */
   flat(config: StorageConfig, backend: FlatBackend): StorageDriver;
 }
 
-/** The default export of a package is a function that gives this. */
+/** Driver description. A package's default export is a function that returns it. */
 export interface ExternalDriver extends Omit<StorageTypeFacts, 'mounts'> {
-  /** Type in storage.cfg. */
+  /** Storage type name in storage.cfg. */
   readonly type: string;
   create(config: StorageConfig, host: DriverHost): StorageDriver;
 }
@@ -45,7 +46,10 @@ const kit: DriverKit = {
   flat: createFlatDriver,
 };
 
-/** Makes the drivers of these packages known. One that cannot be loaded is told and takes only its own storages away. */
+/**
+ * Registers the drivers in the given packages. A package that fails to load is logged, and only its own
+ * storages become unavailable.
+ */
 export async function loadExternalDrivers(
   folder: string,
   packages: readonly string[],

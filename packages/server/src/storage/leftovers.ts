@@ -1,6 +1,7 @@
 /**
- * What killed processes have left in the node's own data folder. Removed at the start, and only what provably belongs to
- * nobody: it has a name that only unfinished work has, no record of an undo, and no task that runs can have made it.
+ * Removes files that killed processes left in the node's data directory. Runs at startup and removes a file
+ * only if it is provably orphaned: it has a temporary name, no undo record refers to it, and no running task
+ * could have created it.
  */
 import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,13 +11,13 @@ import { removeWithSubvolumes } from './tools/btrfs.ts';
 
 export interface LeftoverContext {
   readonly paths: { readonly root: string; readonly run: string; readonly storage: string };
-  /** Unfinished files of tasks that still run. */
+  /** Staging files of running tasks. */
   readonly inUse: ReadonlySet<string>;
-  /** When the oldest task that still runs has begun, ms since the epoch; Infinity without any. */
+  /** Start time of the oldest running task in ms since the epoch, or Infinity if no task is running. */
   readonly oldestTask: number;
 }
 
-/** Gives the paths that are gone. */
+/** Removes the leftovers and returns their paths. */
 export async function sweepLeftovers(context: LeftoverContext): Promise<string[]> {
   const { root, run, storage } = context.paths;
   const images = join(storage, 'images');
@@ -35,7 +36,9 @@ export async function sweepLeftovers(context: LeftoverContext): Promise<string[]
   return gone;
 }
 
-/** Files of writeFileAtomic: `.<name>.<pid>.<number>.tmp`. */
+/**
+ * Removes the temporary files of `writeFileAtomic` (`.<name>.<pid>.<number>.tmp`) whose process has exited.
+ */
 async function sweepTemporary(folder: string): Promise<string[]> {
   const left = (await namesIn(folder)).filter((name) => {
     const pid = /^\..+\.(\d+)\.\d+\.tmp$/.exec(name)?.[1];
@@ -45,14 +48,18 @@ async function sweepTemporary(folder: string): Promise<string[]> {
   return left.map((name) => join(folder, name));
 }
 
-/** Names of stagingPath. Those of a snapshot's layer are another matter: its image tells what becomes of them. */
+/**
+ * Removes orphaned files named by `stagingPath`. Staged snapshot layers have different names and are cleaned
+ * up with their image.
+ */
 async function sweepStaged(folder: string, { inUse, oldestTask }: LeftoverContext): Promise<string[]> {
   const gone: string[] = [];
   for (const name of await namesIn(folder)) {
     const path = join(folder, name);
     if (!/^\.staging-[0-9a-f]{16,32}(?:\.[a-z0-9]+)?$/.test(name) || inUse.has(path)) continue;
     const stats = await lstat(path).catch(() => undefined);
-    // A file that has its volume name already is a second name of that; taking this one away harms nobody.
+    // If the file already has its volume name, the staging name is just another hard link and is safe to
+    // remove.
     if (!stats || stats.birthtimeMs >= oldestTask || (await hasMounts(path))) continue;
     await removeWithSubvolumes(path);
     gone.push(path);
@@ -64,10 +71,13 @@ async function hasMounts(path: string): Promise<boolean> {
   return (await readMounts()).some(({ point }) => point === path || point.startsWith(`${path}/`));
 }
 
-/** Mode of a guest's folder for images, see storage/drivers/dir/dir-layout.ts. */
+/** Mode of a guest's image directory. See storage/drivers/dir/dir-layout.ts. */
 const imageFolderMode = 0o711;
 
-/** Folders of guests' images as the node makes them, with nothing in them. One that somebody has made has other rights. */
+/**
+ * Removes an empty image directory that the node created. Directories created by a user are recognized by a
+ * different mode or owner and are kept.
+ */
 async function removeEmpty(folder: string): Promise<boolean> {
   const { mode, uid } = await lstat(folder);
   if ((mode & 0o777) !== imageFolderMode || uid !== process.getuid?.()) return false;

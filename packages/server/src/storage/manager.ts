@@ -1,4 +1,7 @@
-/** All storages of this node: configuration, volume ids, content types. Implemented by storage-manager.ts. */
+/**
+ * Interface to all storages of this node, covering their config, volume IDs and content types. Implemented by
+ * storage-manager.ts.
+ */
 import type { TaskContext } from '../tasks/task.ts';
 import type {
   AllocateRequest,
@@ -16,31 +19,40 @@ import type {
 
 export interface StorageSummary extends StorageStatus {
   readonly config: StorageConfig;
-  /** Allowed content types, from the configuration. */
+  /** Content types enabled in the storage config. */
   readonly content: readonly ContentType[];
   readonly shared: boolean;
   readonly enabled: boolean;
 }
 
-/** A volume with its id; `parent` is a volume id too, and disks of containers have the content `rootdir`. */
+/**
+ * A volume with its ID. Here `parent` is also a volume ID, and container disks have the content type
+ * `rootdir`.
+ */
 export interface Volume extends VolumeInfo {
-  /** `local:iso/debian.iso`. */
+  /** Volume ID, such as `local:iso/debian.iso`. */
   readonly volid: string;
 }
 
 export interface StorageManager {
-  /** Configured storages of this node, also disabled ones; order of storage.cfg. */
+  /** Returns the storages configured for this node, including disabled ones, in the order of storage.cfg. */
   configs(): StorageConfig[];
-  /** The driver of a storage, activated. Rejects with 'not-found' (`storage 'x' does not exist`) or 'state' (disabled, or not for this node). */
+  /**
+   * Returns the activated driver of a storage. Rejects with 'not-found' (`storage 'x' does not exist`), or
+   * with 'state' if the storage is disabled or not available on this node.
+   */
   driver(storage: string): Promise<StorageDriver>;
   config(storage: string): StorageConfig;
   summary(storage: string): Promise<StorageSummary>;
   /**
-   * Whether a task that fills volumes of this storage has to wait, because guests lose what they write when it is full. The
-   * running task is told when it begins and ends.
+   * Returns true if tasks that write volumes on this storage must pause, because guests would lose writes if
+   * it filled up. The running task is notified when the pause begins and ends.
    */
   mustWait(storage: string): Promise<boolean>;
-  /** Rejects with 'unsupported' and a text that says what is allowed, when the storage does not hold this content. */
+  /**
+   * Throws 'unsupported', listing the allowed content types, if the storage does not accept this content
+   * type.
+   */
   demandContent(storage: string, content: ContentType): void;
   list(storage: string, filter?: { content?: ContentType; vmid?: number }): Promise<Volume[]>;
   info(volid: string): Promise<Volume>;
@@ -48,17 +60,26 @@ export interface StorageManager {
   remove(volid: string): Promise<void>;
   path(volid: string): Promise<string>;
   blockSource(volid: string): Promise<QemuBlockSource>;
-  /** How QEMU's programs open an image, or the state that one of its snapshots keeps. Rejects with 'unsupported' for files. */
+  /**
+   * Returns the source with which QEMU tools open an image or one of its snapshots. Rejects with
+   * 'unsupported' if the volume is not an image.
+   */
   imageSource(volid: string, snapshot?: string): Promise<ImageSource>;
-  /** Makes the image a base for linked clones; returns its new volume id. */
+  /** Converts an image into a base for linked clones and returns its new volume ID. */
   makeBase(volid: string): Promise<string>;
-  /** Volume id of a new image of `vmid` that rests on `volid`; its callbacks get volume ids, like that of `allocate`. */
+  /**
+   * Creates a linked clone of `volid` that is owned by `vmid`, and returns its volume ID. As with `allocate`,
+   * the callbacks receive volume IDs.
+   */
   linkedClone(volid: string, vmid: number, options?: LinkedCloneOptions): Promise<string>;
-  /** Gives an image to `vmid`; returns its new volume id. */
+  /** Reassigns an image to `vmid` and returns its new volume ID. */
   rename(volid: string, vmid: number, options?: RenameOptions): Promise<string>;
-  /** `isOpen`: a running virtual machine has it open, and QEMU is told to grow it afterwards. */
+  /**
+   * Grows an image. `isOpen` means that a running VM has it open, in which case QEMU is told to grow it
+   * afterwards.
+   */
   resize(volid: string, size: number, isOpen?: boolean): Promise<void>;
-  /** The key of a guest's encrypted disks, as text. */
+  /** Returns the key for a guest's encrypted disks as a string. */
   diskKey(vmid: number): Promise<string>;
   setAttributes(volid: string, attributes: VolumeAttributes): Promise<void>;
   adopt(

@@ -1,4 +1,6 @@
-/** Disks that no guest uses: left by a killed task, or by a guest whose configuration is gone. */
+/**
+ * Detects disks that no guest uses, such as those left by a killed task or by a guest whose config is gone.
+ */
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Tasks } from '../tasks/tasks.ts';
 import type { StorageManager, Volume } from './manager.ts';
@@ -14,8 +16,9 @@ export interface OrphanServices {
 const guestConfig = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$/;
 
 /**
- * Says which volumes of a storage are orphans. A volume can be known by another storage on the same backend, and without
- * the base of a linked clone. What a running task may have made is not an orphan.
+ * Returns a predicate that tells whether a volume of the storage is orphaned. A config may refer to a volume
+ * through another storage on the same backend, or without the base image prefix of a linked clone. A volume
+ * that a running task may have created is never an orphan.
  */
 export function orphansOf(services: OrphanServices, storage: string): (volume: Volume) => boolean {
   const { store, settings, tasks } = services;

@@ -1,12 +1,15 @@
-/** Protected backups are never removed by retention, so a storage can take a limited number of them for each guest. */
+/** Limits the number of protected backups per guest on a storage, because retention never removes them. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageManager } from './manager.ts';
 
-/** Where the storage does not say, for users who do not manage it. */
+/** Applies if the storage sets no limit and the user does not manage the storage. */
 const usualLimit = 5;
 
-/** Throws 'state' for a guest that has as many protected backups as the storage allows. `manages`: the user has Datastore.Allocate on it. */
+/**
+ * Throws 'state' if a guest already has the maximum number of protected backups. `manages` is true if the
+ * user has Datastore.Allocate on the storage.
+ */
 export async function demandProtectable(
   manager: Pick<StorageManager, 'config' | 'list'>,
   storage: string,

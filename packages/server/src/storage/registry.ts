@@ -1,4 +1,4 @@
-/** Which types of storage there are. The only place that names drivers. */
+/** Registry of storage types. No other module refers to specific drivers. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   addStorageTypeFacts,
@@ -24,15 +24,15 @@ import { createZfsDriver } from './drivers/zfspool.ts';
 
 export interface StorageType {
   readonly create: DriverFactory;
-  /** Properties without which a storage of this type cannot be defined. */
+  /** Properties required to define a storage of this type. */
   readonly required: readonly string[];
   /** Properties that cannot be changed later. */
   readonly fixed: readonly string[];
-  /** All properties that it has. */
+  /** All supported properties. */
   readonly options: readonly string[];
-  /** What it can hold. */
+  /** Supported content types. */
   readonly content: readonly ContentType[];
-  /** Content types of a new storage that does not say. */
+  /** Content types of a new storage that does not specify any. */
   readonly defaultContent: readonly ContentType[];
 }
 
@@ -49,7 +49,7 @@ const withFacts = (facts: Facts, create: DriverFactory): StorageType => ({
   defaultContent: facts.defaultContent,
 });
 
-/** A type with the facts that the API has of it. */
+/** Builds a storage type from its description in the API package. */
 const typeOf = (name: StorageTypeName, create: DriverFactory): StorageType => withFacts(facts[name], create);
 
 const types: Record<string, StorageType> = {
@@ -69,18 +69,18 @@ const types: Record<string, StorageType> = {
 
 export const storageTypes: StorageTypes = types;
 
-/** For drivers that do not come with the product. */
+/** Registers a third-party storage driver. */
 export function addStorageType(name: string, facts: StorageTypeFacts, create: DriverFactory): void {
   addStorageTypeFacts(name, facts);
   types[name] = withFacts(facts, create);
 }
 
-/** The type of this name; undefined when there is none. */
+/** Returns the storage type with this name, or undefined if there is none. */
 export function findStorageType(types: StorageTypes, type: string): StorageType | undefined {
   return Object.hasOwn(types, type) ? types[type] : undefined;
 }
 
-/** The type, or a ParameterError that says which there are. */
+/** Returns the storage type, or throws a `ParameterError` that lists the supported types. */
 export function demandStorageType(types: StorageTypes, type: string): StorageType {
   const known = findStorageType(types, type);
   if (!known) {

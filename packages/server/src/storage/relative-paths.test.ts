@@ -19,7 +19,9 @@ beforeEach(async () => {
 });
 afterEach(() => rm(root, { recursive: true }));
 
-/** A document as the release 01b17fb wrote it, with the folder of `local` and of a storage within it. */
+/**
+ * Writes storage.cfg as release 01b17fb did, with absolute paths for `local` and for a storage nested in it.
+ */
 async function write(local: string): Promise<void> {
   const text = `# mine\ndir: local\n\tpath ${local}\n\tcontent images\n\ndir: fast\n\tpath ${local}/fast\n\ndir: pool\n\tpath /mnt/pool\n`;
   await store.commit([], [{ path: 'storage.cfg', text }]);

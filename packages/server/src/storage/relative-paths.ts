@@ -1,6 +1,7 @@
 /**
- * Storages inside the node's own data folder stand in storage.cfg by their path from there, `path storage`: a data folder
- * that is copied or moved has its own disks and not those of the original. Everybody else sees the absolute path.
+ * Storages inside the node's data directory are written to storage.cfg with a relative path, such as
+ * `path storage`. A copied or moved data directory then uses its own disks instead of those of the original.
+ * All other code sees absolute paths.
  */
 import { access } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
@@ -13,7 +14,7 @@ import {
   storageConfigPath,
 } from './storage-config.ts';
 
-/** `storage` is the folder for storages in the data folder. */
+/** `storage` is the subdirectory of the data directory that holds storages. */
 export interface OwnFolder {
   readonly storage: string;
 }
@@ -21,20 +22,20 @@ export interface OwnFolder {
 export const isWithin = (path: string, folder: string): boolean =>
   path === folder || path.startsWith(folder.endsWith('/') ? folder : `${folder}/`);
 
-/** The definitions as they count now. */
+/** Returns the current storage definitions, with absolute paths. */
 export function readStorageConfig(store: ConfigStore, paths: OwnFolder): StorageDocument {
   const document = parseStorageConfig(store.get(storageConfigPath)?.text ?? defaultStorageConfig(paths));
   return { ...document, storages: document.storages.map((config) => located(config, paths)) };
 }
 
-/** A definition of the document with its absolute path. */
+/** Converts a stored definition to one with an absolute path. */
 export function located(config: StorageConfig, paths: OwnFolder): StorageConfig {
   const { path } = config.properties;
   if (path === undefined || path.startsWith('/')) return config;
   return withPath(config, join(dirname(paths.storage), path));
 }
 
-/** A definition as the document has it. */
+/** Converts a definition to its stored form, where a path inside the storage directory is relative. */
 export function movable(config: StorageConfig, paths: OwnFolder): StorageConfig {
   const { path } = config.properties;
   return path === undefined ? config : withPath(config, storedPath(path, paths));
@@ -49,8 +50,8 @@ const storedPath = (path: string, { storage }: OwnFolder): string =>
   isWithin(path, storage) ? relative(dirname(storage), path) : path;
 
 /**
- * At the start of a node: older documents have absolute paths, perhaps those of the data folder that this one was copied
- * from or had the name of. Everything else in the document stays as it is.
+ * Converts absolute paths in an older storage.cfg to relative ones at node startup. The paths may still point
+ * to the data directory that this one was copied or renamed from. The rest of the file is left unchanged.
  */
 export async function takeOverPaths(store: ConfigStore, paths: OwnFolder): Promise<void> {
   const text = store.get(storageConfigPath)?.text;
@@ -66,8 +67,8 @@ export async function takeOverPaths(store: ConfigStore, paths: OwnFolder): Promi
 }
 
 /**
- * The folder for storages that the storage `local` has in another data folder: beside the store of another node, or gone.
- * Any other folder is one that somebody has chosen.
+ * Returns the path of the `local` storage if it belongs to a previous data directory, meaning that it is next
+ * to another node's config.db or no longer exists. Any other path is assumed to be the user's choice.
  */
 async function formerFolder(text: string, paths: OwnFolder): Promise<string | undefined> {
   const local = parseStorageConfig(text).storages.find(({ storage }) => storage === 'local');

@@ -1,4 +1,4 @@
-/** Datastores of a Proxmox Backup Server that a user may see. */
+/** Lists the datastores of a Proxmox Backup Server that a user has access to. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type BackupServer, BackupServerApi, type BackupServerLogin } from './datastore/pbs/api.ts';

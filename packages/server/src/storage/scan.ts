@@ -1,4 +1,4 @@
-/** Asks servers and the node's own disks what a storage could use. Every question has a time limit. */
+/** Scans remote servers and local disks for resources that a storage could use. Every query has a timeout. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../host/process/exec.ts';
@@ -8,14 +8,14 @@ import { zfsRows } from './tools/zfs.ts';
 
 const answerWithin = 10_000;
 
-/** A program that asks a server: its failure is the server's. */
+/** Runs a tool that queries a server, and reports its failure as a problem with that server. */
 async function ask(
   tool: Tool,
   args: readonly string[],
   server: string,
   env: NodeJS.ProcessEnv = {},
 ): Promise<string> {
-  // Some of these programs complain where their answer would be.
+  // Some of these tools print errors to stdout, so keep the last line of any output.
   let last = '';
   const onLine = (line: string) => {
     if (line.trim() !== '') last = line.trim();
@@ -40,7 +40,7 @@ export async function nfsExports(server: string): Promise<{ path: string; option
   return readNfsExports(await ask('showmount', ['--no-headers', '--exports', server], server));
 }
 
-/** `/srv/disks 10.0.0.0/8,192.0.2.1` a line. */
+/** Parses lines such as `/srv/disks 10.0.0.0/8,192.0.2.1`. */
 export function readNfsExports(text: string): { path: string; options: string }[] {
   return text.split('\n').flatMap((line) => {
     const [, path, options] = /^(\/.*?)\s+(\S+)\s*$/.exec(line) ?? [];
@@ -60,10 +60,11 @@ export async function cifsShares(
 ): Promise<{ share: string; description: string }[]> {
   const login = username === undefined ? ['--no-pass'] : [`--user=${username}`];
   const where = domain === undefined ? [] : [`--workgroup=${domain}`];
-  // Arguments stand in the list of processes, the environment does not.
+  // Pass the password in the environment, because arguments are visible in the process list.
   const env = username === undefined ? {} : { PASSWD: password ?? '' };
   const text = await ask('smbclient', ['--grepable', `--list=${server}`, ...login, ...where], server, env);
-  // Every server has this one: without it the list never came, which smbclient(1) does not count as a failure.
+  // Every server has an IPC share. If it is missing, the listing failed, although smbclient(1) exits
+  // successfully.
   if (/^IPC\|/m.test(text)) return readCifsShares(text);
   throw new RyokanError(
     'failed',
@@ -73,7 +74,7 @@ export async function cifsShares(
   );
 }
 
-/** `Disk|backups|Nightly` a line; printers and the server's own shares (`IPC$`, `C$`) are left out. */
+/** Parses lines such as `Disk|backups|Nightly`. Skips printers and administrative shares (`IPC$`, `C$`). */
 export function readCifsShares(text: string): { share: string; description: string }[] {
   return text.split('\n').flatMap((line) => {
     const [kind, share = '', ...rest] = line.split('|');
@@ -86,7 +87,10 @@ export async function iscsiTargets(portal: string): Promise<{ target: string; po
   return readIscsiTargets(await ask('iscsiadm', args, portal));
 }
 
-/** `192.0.2.1:3260,1 iqn.2003-01.org.example:disks` a line, one for each portal of a target. */
+/**
+ * Parses lines such as `192.0.2.1:3260,1 iqn.2003-01.org.example:disks`. There is one line per portal of a
+ * target.
+ */
 export function readIscsiTargets(text: string): { target: string; portal: string }[] {
   const portals = new Map<string, string[]>();
   for (const line of text.split('\n')) {
@@ -106,7 +110,7 @@ export async function thinPools(group: string): Promise<{ lv: string }[]> {
   return rows.filter((row) => row.lv_attr.startsWith('t')).map((row) => ({ lv: row.lv_name }));
 }
 
-/** Pools and datasets, but not those that are disks of containers. */
+/** Lists ZFS pools and datasets, excluding container volumes. */
 export async function zfsPools(): Promise<{ pool: string }[]> {
   const rows = await zfsRows('zfs', ['name'], ['-t', 'filesystem']);
   return rows.filter(({ name }) => !/\/(sub|base)vol-\d+-/.test(name)).map(({ name }) => ({ pool: name }));

@@ -1,4 +1,4 @@
-/** Snippets as texts that people edit: read whole, written whole, never half. */
+/** Reads and atomically writes snippets as editable text files. */
 import { createHash, randomBytes } from 'node:crypto';
 import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { stagingPrefix } from './uploads/staging.ts';
 
 export interface Snippet {
   readonly content: string;
-  /** SHA-1 of its bytes, hex. */
+  /** Hex-encoded SHA-1 of the content. */
   readonly digest: string;
 }
 
@@ -22,7 +22,10 @@ const snippetOf = (bytes: Buffer): Snippet => ({
   digest: createHash('sha1').update(bytes).digest('hex'),
 });
 
-/** Rejects with 'not-found', 'unsupported' (too large to edit, or no text). */
+/**
+ * Rejects with 'not-found' if the snippet is missing, or with 'unsupported' if it is too large to edit or is
+ * not UTF-8 text.
+ */
 export async function readSnippet(manager: StorageManager, storage: string, name: string): Promise<Snippet> {
   const volid = snippetId(manager, storage, name);
   await manager.info(volid);
@@ -45,8 +48,9 @@ export async function readSnippet(manager: StorageManager, storage: string, name
 }
 
 /**
- * Makes or replaces a snippet; `digest` is that of the text which the caller has seen, '' for none. The caller holds the
- * lock of the snippet. `spool` is where files stand until they are whole.
+ * Creates or replaces a snippet. `digest` is the digest of the version that the caller last read, or '' if
+ * the snippet must not exist yet. `spool` is the directory for partially written files. The caller must hold
+ * the snippet's lock.
  */
 export async function writeSnippet(
   manager: StorageManager,

@@ -1,12 +1,12 @@
 /**
- * The document `storage.cfg`: which storages there are. Sections of the text format of Proxmox VE:
+ * Parses and formats `storage.cfg`, which defines the storages. It uses the section format of Proxmox VE:
  *
- *     dir: local
- *     	path /var/lib/vz
- *     	content iso,vztmpl,backup
- *     	shared
+ *   dir: local
+ *     path /var/lib/vz
+ *     content iso,vztmpl,backup
+ *     shared
  *
- * A property without a value is a boolean that is on. Properties that nobody here knows are kept.
+ * A property without a value is a boolean set to true. Unknown properties are preserved.
  */
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
@@ -19,13 +19,13 @@ import type { ContentType, StorageConfig } from './driver.ts';
 export const storageConfigPath = 'storage.cfg';
 
 export interface StorageDocument {
-  /** In order of the document. */
+  /** Storages in file order. */
   readonly storages: readonly StorageConfig[];
-  /** What could not be read, with line numbers; the rest of the document holds nevertheless. */
+  /** Parse errors, with line numbers. The rest of the file is still valid. */
   readonly problems: readonly string[];
 }
 
-/** Reads a document. Never throws: one bad section must not take the other storages away. */
+/** Parses storage.cfg. Never throws, so that one bad section does not make the other storages unavailable. */
 export function parseStorageConfig(text: string): StorageDocument {
   const storages = new Map<string, StorageConfig>();
   const problems: string[] = [];
@@ -53,7 +53,7 @@ export function parseStorageConfig(text: string): StorageDocument {
   return { storages: [...storages.values()], problems };
 }
 
-/** Writes a document; the opposite of parseStorageConfig. */
+/** Formats storage.cfg. This is the inverse of `parseStorageConfig`. */
 export function formatStorageConfig(storages: readonly StorageConfig[]): string {
   return storages
     .map(({ storage, type, properties }) => {
@@ -63,7 +63,10 @@ export function formatStorageConfig(storages: readonly StorageConfig[]): string 
     .join('\n');
 }
 
-/** Reads a document that is about to be changed. Throws when parts are unreadable: writing would lose them. */
+/**
+ * Parses storage.cfg for an update. Throws on any parse error, because writing the file back would lose the
+ * invalid parts.
+ */
 export function parseForChange(text: string): StorageConfig[] {
   const { storages, problems } = parseStorageConfig(text);
   if (problems.length > 0) {
@@ -77,40 +80,43 @@ export function parseForChange(text: string): StorageConfig[] {
   return [...storages];
 }
 
-/** SHA-1 of the document: what clients send back as `digest`. */
+/** Returns the SHA-1 of the file, which clients send back as `digest`. */
 export function storageConfigDigest(text: string): string {
   return createHash('sha1').update(text).digest('hex');
 }
 
-/** The document of a new node: one storage `local` in the node's own data folder. */
+/** Returns the storage.cfg of a new node, with a single storage `local` in the node's data directory. */
 export function defaultStorageConfig(paths: { readonly storage: string }): string {
   return formatStorageConfig([
     {
       storage: 'local',
       type: 'dir',
       properties: {
-        // From the data folder on, see relative-paths.ts.
+        // The path is relative to the data directory, see relative-paths.ts.
         path: basename(paths.storage),
         content: 'images,rootdir,iso,vztmpl,backup,snippets,import',
-        // Snapshots are expected of a first disk; a raw file in a folder has none.
+        // Users expect their first disk to support snapshots, which a raw file in a directory does not.
         format: 'qcow2',
       },
     },
   ]);
 }
 
-/** Whether the storage mounts its folder itself: nobody but its driver may touch that, since its server may be gone. */
+/**
+ * Returns true if the storage mounts its own directory. Only its driver may access that directory, because
+ * the server may be down.
+ */
 export const mountsItself = ({ type }: StorageConfig): boolean => storageTypeFacts(type)?.mounts === true;
 
-/** Where such a storage is mounted; the default is that of Proxmox VE. */
+/** Returns the mount point of a storage that mounts its own directory. The default matches Proxmox VE. */
 export const mountPointOf = ({ storage, properties }: StorageConfig): string =>
   properties.path ?? `/mnt/pve/${storage}`;
 
-/** Whether all nodes that have the storage see the same volumes. */
+/** Returns true if all nodes that use the storage see the same volumes. */
 export const isShared = ({ type, properties }: StorageConfig): boolean =>
   storageTypeFacts(type)?.shared === true || isOn(properties.shared);
 
-/** What says where a storage's volumes are. */
+/** Properties that determine where the volumes of a storage are located. */
 const places = [
   'path',
   'server',
@@ -129,7 +135,10 @@ const places = [
   'prefix',
 ];
 
-/** The same for two storages that hold the same volumes; a local one is another on each node. */
+/**
+ * Returns an ID that is equal for storages that hold the same volumes. A local storage has a different ID on
+ * each node.
+ */
 export function backendId(config: StorageConfig, node: string): string {
   const { type, properties } = config;
   const place = places.flatMap((key) =>
@@ -141,7 +150,7 @@ export function backendId(config: StorageConfig, node: string): string {
     .slice(0, 32);
 }
 
-/** Booleans of storage.cfg. */
+/** Parses a boolean property of storage.cfg. */
 export function isOn(value: string | undefined): boolean {
   return value !== undefined && /^(1|on|yes|true)$/i.test(value);
 }
@@ -156,7 +165,7 @@ const contentTypes: readonly string[] = [
   'import',
 ] satisfies ContentType[];
 
-/** The content types that a storage's configuration allows; `fallback` when it does not say. */
+/** Returns the content types that the storage config allows, or `fallback` if it specifies none. */
 export function contentOf(
   config: StorageConfig,
   fallback: readonly ContentType[] = [],
@@ -166,7 +175,9 @@ export function contentOf(
   return splitList(text).filter((type): type is ContentType => contentTypes.includes(type));
 }
 
-/** Is the storage meant for this node? Without `nodes` it is for all. */
+/**
+ * Returns true if the storage is configured for this node. A storage without `nodes` applies to all nodes.
+ */
 export function isForNode(config: StorageConfig, node: string): boolean {
   const nodes = config.properties.nodes;
   return nodes === undefined || splitList(nodes).includes(node);

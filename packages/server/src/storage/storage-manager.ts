@@ -1,4 +1,7 @@
-/** The storages of this node, as storage.cfg defines them: drivers, volume ids, content types. */
+/**
+ * Manages the storages that storage.cfg defines for this node. Creates their drivers, resolves volume IDs and
+ * checks content types.
+ */
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -39,29 +42,32 @@ import { WaitingForSpace } from './waiting-for-space.ts';
 
 export interface StorageManagerOptions {
   readonly store: ConfigStore;
-  /** As long as there is no storage.cfg, the default one for these paths counts. */
+  /** Paths for the default storage config, which applies until storage.cfg exists. */
   readonly paths: { readonly root: string; readonly storage: string };
   /** Name of this node. */
   readonly node: string;
   readonly log: Logger;
   /** Writes a line to the log of the running task. */
   readonly tellTask?: ((line: AnyText) => void) | undefined;
-  /** Other types than the registry's, for tests. */
+  /** Overrides the registered storage types in tests. */
   readonly types?: StorageTypes;
 }
 
-/** How long (ms) an activation counts: after that a backend that went away is noticed and mended. */
+/**
+ * How long an activation stays valid. Afterwards the storage is activated again, which detects and reconnects
+ * a lost backend.
+ */
 const activationHolds = 10_000;
 
-/** How long (ms) a storage may take to say how full it is: lists of all storages wait for it. */
+/** Timeout for querying the usage of a storage. Listing all storages blocks for up to this long. */
 const answerWithin = 15_000 * patience;
 
 interface Running {
-  /** Text of the definition that the driver was made from. */
+  /** Serialized definition that the driver was created from. */
   readonly definition: string;
   readonly driver: StorageDriver;
   activatedAt: number;
-  /** Its path lies above the node's own state. */
+  /** True if the storage path contains the node's state directory. */
   aboveState?: boolean;
   activating?: Promise<void>;
 }
@@ -77,7 +83,7 @@ class Manager implements StorageManager {
   private readonly log: Logger;
   private readonly types: StorageTypes;
   private readonly waiting: WaitingForSpace;
-  /** Storages that have not answered in time. */
+  /** Storages whose status query timed out and is still pending. */
   private readonly silent = new Set<string>();
   private readonly running = new Map<string, Running>();
   private readonly listings = new SharedRuns<VolumeInfo[]>();
@@ -127,7 +133,10 @@ class Manager implements StorageManager {
     }
   }
 
-  /** A backend that hangs is asked again when it has answered, and until then nobody waits for it. */
+  /**
+   * Queries the status of a storage with a timeout. After a timeout, further calls fail immediately until the
+   * pending query completes.
+   */
   private answerOf(storage: string): Promise<StorageStatus & { readonly shared: boolean }> {
     const silence = new RyokanError(
       'state',
@@ -173,11 +182,11 @@ class Manager implements StorageManager {
   async list(storage: string, filter: { content?: ContentType; vmid?: number } = {}): Promise<Volume[]> {
     const driver = await this.driver(storage);
     const { content, vmid } = filter;
-    // Disks of machines and of containers lie beside each other; only their owner tells them apart.
+    // Drivers list VM and container disks together. Only the type of the owning guest distinguishes them.
     const asked = content === 'rootdir' ? 'images' : content;
     const listing = () => driver.list({ content: asked, vmid });
     const infos = await this.listings.run(JSON.stringify([storage, asked, vmid]), listing);
-    // Each owner is looked up once: there may be thousands of volumes.
+    // Look up each owner only once, because there may be thousands of volumes.
     const owners = new Map<number, boolean>();
     for (const { vmid } of infos)
       if (vmid !== undefined && !owners.has(vmid)) owners.set(vmid, this.isContainer(vmid));
@@ -214,7 +223,7 @@ class Manager implements StorageManager {
     const { driver, name } = await this.resolve(volid);
     const path = driver.path(name);
     const info = await driver.info(name).catch((error: unknown) => {
-      // A missing volume has a path too; one that leads out of the storage has none.
+      // Return the path of a missing volume too, but reject a volume that resolves outside the storage.
       if (!(error instanceof RyokanError) || error.code !== 'not-found') throw error;
     });
     if (info) await driver.prepare?.(name);
@@ -267,7 +276,8 @@ class Manager implements StorageManager {
     demandReal(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
     const changes = isEncrypted(volid) && ownerOf(volid) !== vmid;
-    // Before it has the new name, so that it can be opened whatever breaks off.
+    // Add the new owner's key before the rename, so that the disk can be opened no matter where the operation
+    // is interrupted.
     if (changes) await this.addOwner(volid, ownerOf(volid), vmid);
     const renamed = await placedOnce(storage, options.onPlaced, (onPlaced) =>
       naming(volid, driver.rename(name, vmid, { ...options, onPlaced })),
@@ -305,7 +315,7 @@ class Manager implements StorageManager {
     return formatVolumeId(storage, await driver.adopt(content, fileName, sourcePath, task));
   }
 
-  /** For files of root's own. */
+  /** Returns the directory for runtime files owned by root. */
   private runFolder(): string {
     return join(this.paths.root, 'run');
   }
@@ -314,7 +324,7 @@ class Manager implements StorageManager {
     return format === 'luks' ? { key: await keyFile(this, ownerOf(volid)) } : {};
   }
 
-  /** Lets the key of guest `to` open an encrypted disk that opens by that of `from`. */
+  /** Adds the key of guest `to` to an encrypted disk, using the key of guest `from` to unlock it. */
   private async addOwner(volid: string, from: number, to: number): Promise<void> {
     const image = await this.imageSource(volid);
     await addKey({ ...image, key: await keyFile(this, from) }, await keyFile(this, to));
@@ -325,7 +335,7 @@ class Manager implements StorageManager {
     await dropKey({ ...image, key: await keyFile(this, to) }, await keyFile(this, from));
   }
 
-  /** All definitions, read again only when the document has changed. */
+  /** Returns all storage definitions. They are cached until storage.cfg changes. */
   private all(): ReadonlyMap<string, StorageConfig> {
     const revision = this.store.get(storageConfigPath)?.revision ?? 0;
     if (this.document?.revision !== revision) {
@@ -377,7 +387,7 @@ class Manager implements StorageManager {
     return running;
   }
 
-  /** One activation at a time; those who come meanwhile wait for it. */
+  /** Activates the storage. Concurrent callers share a single activation. */
   private activate(running: Running, config: StorageConfig): Promise<void> {
     running.activating ??= demandStorageFolders(this, config)
       .then(async () => {
@@ -392,7 +402,7 @@ class Manager implements StorageManager {
     return running.activating;
   }
 
-  /** A volume group can lie on a disk of a SAN. */
+  /** Activates the iSCSI storage that an LVM volume group is based on, if there is one. */
   private async activateBase({ properties: { base } }: StorageConfig): Promise<void> {
     if (base === undefined) return;
     const { storage } = parseVolumeId(base);
@@ -422,12 +432,15 @@ function volumeOf(storage: string, info: VolumeInfo, isContainer: (vmid: number)
   return { ...info, volid, ...parent, ...(ofContainer ? { content: 'rootdir' as const } : {}) };
 }
 
-/** The guest that an image belongs to. */
+/** Returns the VMID of the guest that owns the image. */
 const ownerOf = (volid: string): number => parseVolumeName(parseVolumeId(volid).name).vmid ?? 0;
 
 const isEncrypted = (volid: string): boolean => parseVolumeName(parseVolumeId(volid).name).format === 'luks';
 
-/** Runs `make`, which gives a new volume's name, and tells the caller of its volume id exactly once; drivers may be late. */
+/**
+ * Runs `make`, which returns the name of a new volume, and calls `notify` with its volume ID exactly once. If
+ * the driver does not report the name early, `notify` is called when `make` returns.
+ */
 async function placedOnce(
   storage: string,
   tell: ((volid: string) => void) | undefined,
@@ -443,7 +456,10 @@ async function placedOnce(
   return formatVolumeId(storage, name);
 }
 
-/** Drivers know names within a storage; people know volume ids. */
+/**
+ * Rewrites a driver's not-found error to use the full volume ID, which users know, instead of the name within
+ * the storage.
+ */
 async function naming<T>(volid: string, action: Promise<T>): Promise<T> {
   try {
     return await action;

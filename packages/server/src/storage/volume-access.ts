@@ -1,9 +1,9 @@
-/** Permissions to see and change volumes, by the rules of the public API. */
+/** Permission checks for reading and changing volumes, following the rules of the public API. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 
-/** What the rules need of a caller. */
+/** The part of a caller that these checks need. */
 export interface VolumeCaller {
   can(path: string, privileges: readonly Privilege[], any?: boolean): boolean;
   demand(path: string, privileges: readonly Privilege[], any?: boolean): void;
@@ -12,13 +12,14 @@ export interface VolumeCaller {
 export interface VolumeFacts {
   readonly storage: string;
   readonly content: string;
-  /** The guest that owns it. */
+  /** VMID of the guest that owns the volume. */
   readonly vmid?: number;
 }
 
 /**
- * Administrators of the storage see all. Users who see the storage see files to install from; disks and backups
- * need permissions on their guest; snippets, which can contain passwords, need permission to write them.
+ * Returns true if the caller may read the volume. Storage administrators may read everything, and users with
+ * access to the storage may read installation media. Disks and backups require privileges on their guest.
+ * Snippets can contain passwords, so they require the privilege to write them.
  */
 export function mayReadVolume(caller: VolumeCaller, { storage, content, vmid }: VolumeFacts): boolean {
   const path = `/storage/${storage}`;
@@ -47,7 +48,7 @@ export function mayReadVolume(caller: VolumeCaller, { storage, content, vmid }: 
   }
 }
 
-/** Throws 403. */
+/** Throws 'forbidden' (403) unless the caller may read the volume. */
 export function demandReadVolume(caller: VolumeCaller, volume: VolumeFacts): void {
   if (mayReadVolume(caller, volume)) return;
   throw new RyokanError(
@@ -58,7 +59,10 @@ export function demandReadVolume(caller: VolumeCaller, volume: VolumeFacts): voi
   );
 }
 
-/** Removing and marking: administrators of the storage, and for a backup those who may back its guest up. */
+/**
+ * Checks permission to remove a volume or change its attributes. Storage administrators have it, and for a
+ * backup so do users who may back up its guest.
+ */
 export function demandChangeVolume(caller: VolumeCaller, { storage, content, vmid }: VolumeFacts): void {
   const path = `/storage/${storage}`;
   if (content === 'backup' && vmid !== undefined && !caller.can(path, ['Datastore.Allocate'])) {

@@ -1,4 +1,7 @@
-/** What calls about volumes have in common: which volume is meant, what size, whether a guest still uses it. */
+/**
+ * Shared helpers for volume API requests. They resolve the volume ID, parse sizes and check whether a guest
+ * still uses a volume.
+ */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { volumeAllocate } from '@ryokan/api/methods/storage/storage.ts';
@@ -10,15 +13,15 @@ import type { VolumeFormat } from './driver.ts';
 import type { StorageManager, Volume } from './manager.ts';
 
 /**
- * The volume of a call: `volume` is a volume id, or a volume name beside `storage`. Throws ParameterError when the two
- * contradict each other or no storage is named.
+ * Resolves the volume of a request. `volume` is either a full volume ID or a volume name on `storage`. Throws
+ * `ParameterError` if the two disagree or no storage is given.
  */
 export function volumeIdOf(params: { readonly storage?: string; readonly volume: string }): {
   storage: string;
   volid: string;
 } {
   const { storage, volume } = params;
-  // A colon after the first slash belongs to the name.
+  // A colon after the first slash is part of the volume name.
   if (/^[^/]*:/.test(volume)) {
     const id = parseVolumeId(volume);
     if (storage !== undefined && storage !== id.storage) {
@@ -36,7 +39,10 @@ export function volumeIdOf(params: { readonly storage?: string; readonly volume:
   return { storage, volid: formatVolumeId(storage, volume) };
 }
 
-/** POST content: size in KiB unless it ends in M or G; '' for the next free name. */
+/**
+ * Implements `POST content`. The size is in KiB unless it ends in M or G. An empty file name selects the next
+ * free name.
+ */
 export async function allocateVolume(
   storage: StorageManager,
   params: ParamsOf<typeof volumeAllocate>,
@@ -59,13 +65,16 @@ function formatOfName(file: string): VolumeFormat | undefined {
   return imageFormats.find((format) => file.endsWith(`.${format}`));
 }
 
-/** `32G`, `512M`, `1024` (KiB) in bytes. */
+/** Converts a size such as `32G`, `512M` or `1024` (KiB) to bytes. */
 function parseSize(text: string): number {
   const unit = { M: 1024 ** 2, G: 1024 ** 3 }[text.slice(-1)] ?? 1024;
   return Number.parseInt(text, 10) * unit;
 }
 
-/** Throws 'state' while the configuration of the owner still names the disk: the guest would not start any more. */
+/**
+ * Throws 'state' if the owner's config still refers to the disk, because the guest could not start without
+ * it.
+ */
 export function demandUnused(store: ConfigStore, { volid, vmid, content }: Volume): void {
   if (vmid === undefined || (content !== 'images' && content !== 'rootdir')) return;
   for (const { path, text } of store.list('nodes/')) {

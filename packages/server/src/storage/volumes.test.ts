@@ -19,7 +19,7 @@ it('gives a pool that is nearly full no new volumes', async () => {
   await expect(driver.linkedClone(base, 102)).rejects.toMatchObject({ code: 'no-space' });
   await withVolumeRules('pool', plain).allocate(request);
 
-  // The last part is for guests alone: what would fill it waits.
+  // The remaining space is reserved for guests, so tasks that would fill it have to wait.
   expect(await driver.isNearlyFull?.()).toBe(false);
   for (let block = 235; block < 245; block++) plain.poke(volume, block * 4096, 1);
   expect(await driver.isNearlyFull?.()).toBe(true);

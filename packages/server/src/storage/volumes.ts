@@ -1,6 +1,7 @@
 /**
- * What holds for volumes on every storage, checked once above the drivers: names, sizes, room, formats, base images, names
- * of snapshots. A driver made with `withVolumeRules` is asked only for what it declares and can carry out.
+ * Enforces the rules that apply to volumes on every storage, in one layer above the drivers. They cover
+ * names, sizes, free space, formats, base images and snapshot names. A driver wrapped by `withVolumeRules`
+ * receives only requests that its capabilities allow.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -41,8 +42,8 @@ import {
 } from './images/image-names.ts';
 
 /**
- * `fillLimit`: share of the storage from which on it gets no new volumes; for pools whose guests lose what they write when
- * the pool is full.
+ * Wraps a driver with the volume rules. `fillLimit` is the used fraction above which the storage accepts no
+ * new volumes. It is meant for pools where guests lose writes once the pool is full.
  */
 export function withVolumeRules(storage: string, driver: StorageDriver, fillLimit = 1): StorageDriver {
   const checked = new CheckedDriver(storage, driver, fillLimit);
@@ -53,7 +54,7 @@ export function withVolumeRules(storage: string, driver: StorageDriver, fillLimi
   return checked;
 }
 
-/** Those that look several times at the same backend. */
+/** Operations that query the backend several times and therefore use the operation cache. */
 const operations = [
   ...(['allocate', 'remove', 'resize', 'rename', 'makeBase', 'linkedClone'] as const),
   ...(['snapshotCreate', 'snapshotDelete', 'snapshotRollback', 'snapshotList', 'snapshotSource'] as const),
@@ -87,7 +88,7 @@ class CheckedDriver implements StorageDriver {
         },
       };
     if (driver.prepare) this.prepare = (name) => driver.prepare?.(name) ?? Promise.resolve();
-    // One from a package may have rules of its own around it.
+    // A third-party driver may already be wrapped with its own rules.
     if (fillLimit < 1 || driver.isNearlyFull)
       this.isNearlyFull = async () => (await this.status()).nearlyFull === true;
     if (driver.seize) this.seize = (name) => driver.seize?.(name) ?? Promise.resolve();
@@ -104,7 +105,7 @@ class CheckedDriver implements StorageDriver {
   async status(): Promise<StorageStatus> {
     const status = await this.driver.status();
     const { used, total, metadata = 0 } = status;
-    // Half of what new volumes leave free is for the guests that are there.
+    // Half of the space above the fill limit is reserved for existing guests.
     const share = (1 + this.fillLimit) / 2;
     return share < 1 && (used > total * share || metadata > share) ? { ...status, nearlyFull: true } : status;
   }
@@ -299,7 +300,7 @@ class CheckedDriver implements StorageDriver {
   private demandName(name: string, vmid: number, format: VolumeFormat): void {
     const plain = this.capabilities.flatNames && format !== 'qcow2' && format !== 'luks';
     demandImageName(name, vmid, plain ? '' : `.${format}`, imagePrefix(format));
-    // There the name alone tells the format.
+    // With flat names, the format is derived from the name alone.
     if (plain && parseVolumeName(name).format !== format) throw illegalName(name, vmid);
   }
 
@@ -307,7 +308,10 @@ class CheckedDriver implements StorageDriver {
     if (!possible.includes(format)) throw this.unsupported(what, format, possible);
   }
 
-  /** For new volumes, of whatever they are made. */
+  /**
+   * Throws 'no-space' if the storage is over its fill limit. Applies to all new volumes, however they are
+   * created.
+   */
   private demandBelowLimit({ used, total, metadata = 0 }: StorageStatus): void {
     if (used > total * this.fillLimit) throw this.nearlyFull(used / total);
     if (metadata > this.fillLimit) throw this.metadataNearlyFull(metadata);
@@ -343,7 +347,7 @@ class CheckedDriver implements StorageDriver {
   }
 }
 
-/** Throws 'state' for a snapshot that its storage cannot go back to because of newer ones. */
+/** Throws 'state' if newer snapshots prevent the storage from rolling back to this snapshot. */
 export async function demandNewest(driver: StorageDriver, name: string, snapshot: string): Promise<void> {
   if (!driver.capabilities.rollbackToNewestOnly) return;
   const snapshots = await driver.snapshotList(name);

@@ -1,24 +1,24 @@
 /**
- * Guests lose what they write when their pool is full: tasks that fill it wait as long as it almost is, also those that send from
- * another node. The log of the task says so in the same words everywhere.
+ * Pauses tasks that write to a nearly full pool, including tasks that send data from another node, because
+ * guests lose writes once their pool is full. All tasks log the pause with the same message.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { MustWait } from '../host/process/pause-when-full.ts';
 import type { StorageManager } from './manager.ts';
 
-/** For a task that fills volumes of several storages. */
+/** Returns a `MustWait` check for a task that writes to volumes on several storages. */
 export function mustWaitFor(manager: Pick<StorageManager, 'mustWait'>, storages: Iterable<string>): MustWait {
   const names = [...new Set(storages)];
   return async () => (await Promise.all(names.map((name) => manager.mustWait(name)))).includes(true);
 }
 
-/** Tells a task when it begins to wait for a storage, and when it goes on. */
+/** Logs to a task when it starts waiting for free space on a storage and when it resumes. */
 export class WaitingForSpace {
   private readonly full = new Set<string>();
 
   constructor(private readonly tell: (line: AnyText) => void) {}
 
-  /** Gives `isFull` back. */
+  /** Records whether the storage is nearly full, and returns `isFull`. */
   see(storage: string, isFull: boolean): boolean {
     if (isFull && !this.full.has(storage)) {
       this.full.add(storage);

@@ -1,16 +1,15 @@
 /**
- * The log that people look at to see what went on: logins, starts and ends of tasks. A ring in node.db; what must be kept
- * as evidence stands in the audit log.
+ * The cluster log, which shows users recent activity such as logins and the start and end of tasks. It is a
+ * ring buffer in node.db. Records that must be retained as evidence belong in the audit log.
  */
 import { guarded } from '../host/unexpected-errors.ts';
 import type { LogLine, NodeDb } from './node-db.ts';
 import type { TaskRow } from './tasks.ts';
 
-/** Lines that are kept. */
 const kept = 5000;
 const priorities = { info: 6, error: 3 } as const;
 
-/** Nobody's login or task fails because it could not be noted here, on a full disk for one. */
+/** Write errors, such as a full disk, never cause a login or task to fail. */
 export class ClusterLog {
   constructor(private readonly db: NodeDb) {}
 
@@ -20,14 +19,17 @@ export class ClusterLog {
     guarded('the cluster log', () => this.db.addLogLine(line, kept))();
   }
 
-  /** A task that has begun or ended. */
+  /** Logs the start or end of a task. */
   addTask({ upid, user, status }: TaskRow): void {
     if (status === undefined) return this.add(user, `starting task ${upid}`);
     const good = status === 'OK' || status.startsWith('WARNINGS:');
     this.add(user, `end task ${upid} ${status}`, good ? 'info' : 'error');
   }
 
-  /** Newest first; with `user` the lines of this user and the user's tokens only. */
+  /**
+   * Returns log lines, newest first. If `user` is given, returns only the lines of that user and their API
+   * tokens.
+   */
   lines(max: number, user?: string): LogLine[] {
     return this.db.logLines(max, user);
   }

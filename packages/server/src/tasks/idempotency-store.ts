@@ -1,15 +1,15 @@
-/** Answers to calls that carried an Idempotency-Key, in node.db: who called with which key, and what came of it. */
+/** Stores the responses to requests with an Idempotency-Key in node.db, by user and key. */
 import type { SqliteDatabase } from '../host/sqlite.ts';
 
 export interface KeptAnswer {
-  /** Of the call, so that another one with the same key is noticed. */
+  /** Fingerprint of the request, used to detect a different request with the same key. */
   readonly fingerprint: string;
-  /** The answer's body; undefined when the call never ended, or its answer was not for keeping. */
+  /** Response body. Undefined if the request never finished or its response must not be stored. */
   readonly body: string | undefined;
   readonly state: 'begun' | 'answered';
 }
 
-/** Keys that one user may have at a time; the oldest go first. */
+/** The oldest keys are evicted when a user exceeds this limit. */
 const keysPerUser = 1000;
 
 export class KeptAnswers {
@@ -18,7 +18,7 @@ export class KeptAnswers {
       time INTEGER NOT NULL, state TEXT NOT NULL, body TEXT, PRIMARY KEY (user, key)) STRICT`);
   }
 
-  /** Not older than `oldest`, in seconds. */
+  /** Returns the entry for the key, unless it is older than `oldest` (in seconds). */
   find(user: string, key: string, oldest: number): KeptAnswer | undefined {
     const row = this.db
       .prepare<[string, string, number], [string, string | null, KeptAnswer['state']]>(
@@ -28,7 +28,10 @@ export class KeptAnswers {
     return row && { fingerprint: row[0], body: row[1] ?? undefined, state: row[2] };
   }
 
-  /** Notes that a call begins; `time` in seconds. Forgets what is older than `oldest`, and keys beyond the limit. */
+  /**
+   * Records the start of a request at `time` (in seconds). Also deletes entries older than `oldest` and keys
+   * beyond the user's limit.
+   */
   begin(user: string, key: string, fingerprint: string, time: number, oldest: number): void {
     this.db.transaction(() => {
       this.db.prepare<[number]>('DELETE FROM answers WHERE time < ?').run(oldest);
@@ -45,7 +48,10 @@ export class KeptAnswers {
     });
   }
 
-  /** `body`: what to answer from now on, also after a restart; undefined for what must not be written down. */
+  /**
+   * Records the response to replay for this key, even after a restart. `body` is undefined if the response
+   * must not be stored.
+   */
   answered(user: string, key: string, body: string | undefined): void {
     this.db
       .prepare<[string | null, string, string]>(

@@ -1,6 +1,6 @@
 /**
- * Starts jobs when their time comes, by one timer to the next of them. A time that passed while no daemon ran is made up for
- * once, for jobs with `repeat-missed`.
+ * Starts scheduled jobs, using a single timer for the next job that is due. A job with `repeat-missed` runs
+ * once at startup if it became due while the daemon was down.
  */
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -9,22 +9,30 @@ import { guarded } from '../host/unexpected-errors.ts';
 import { claimRun, isEnabled, jobs, jobsCfg, lastRun, nextRun } from './jobs.ts';
 
 export interface JobType {
-  /** As in the heads of jobs.cfg. */
+  /** Section type in jobs.cfg. */
   readonly type: string;
-  /** The name of this node, for jobs that every node runs for itself; else one node of a cluster runs a job. */
+  /**
+   * Name of this node, set for jobs that run on every node. If undefined, only one node of the cluster runs
+   * the job.
+   */
   readonly node?: string;
-  /** Starts a run; it need not wait for its end. */
+  /** Starts a run. It may resolve before the run finishes. */
   start(job: Section): Promise<unknown>;
-  /** Told of a run that was due while the node was off and is not made up for. `due`: milliseconds since the epoch. */
+  /**
+   * Called for a run that became due while the node was down and will not be repeated. `due` is in ms since
+   * the epoch.
+   */
   missed?(job: Section, due: number): Promise<unknown>;
 }
 
-/** A clock that is set (by hand, after a sleep of the machine) is noticed after this at the latest. Milliseconds. */
+/**
+ * Upper bound for the timer, so that a clock change (manual or after a suspend) is noticed within this time.
+ */
 const longestWait = 3600_000;
 
 export class JobScheduler {
   private known: readonly Section[] = [];
-  /** All events up to this moment have been dealt with (milliseconds). */
+  /** Time in ms up to which all due runs have been handled. */
   private since: number;
   private timer: NodeJS.Timeout | undefined;
   private stopWatch: (() => void) | undefined;
@@ -59,7 +67,7 @@ export class JobScheduler {
     clearTimeout(this.timer);
   }
 
-  /** What was due under the old schedules runs; the new ones hold from now on. */
+  /** Runs the jobs that are due under the old schedules, then switches to the new schedules. */
   private reload(): void {
     this.runDue();
     this.known = jobs(this.store).filter(isEnabled);
@@ -76,7 +84,7 @@ export class JobScheduler {
     this.start(due);
   }
 
-  /** When a run was due that did not take place; milliseconds. */
+  /** Returns the due time in ms of a run that was missed, if there is one. */
   private missedRun(job: Section): number | undefined {
     const last = lastRun(this.store, job, this.typeOf(job)?.node);
     const due = last === undefined ? undefined : nextRun(job, last * 1000);

@@ -1,7 +1,7 @@
 /**
- * Jobs that run at set times: `jobs.cfg`, sections `<type>: <id>` with a `schedule`. When a job last ran stands in
- * `jobs-state/<type>-<id>` (seconds since the epoch): the node that writes it first may run the job, so that in a
- * cluster one node does.
+ * Stores scheduled jobs in `jobs.cfg`, as `<type>: <id>` sections with a `schedule`. The time of a job's last
+ * run is stored in `jobs-state/<type>-<id>`, in seconds since the epoch. The first node to write that
+ * document runs the job, so each run happens on only one node of a cluster.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
@@ -16,24 +16,24 @@ import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 
 export const jobsCfg = 'jobs.cfg';
 
-/** `node`: of a job that every node runs for itself. */
+/** `node` is set for a job that runs on every node. */
 const statePath = ({ type, id }: Section, node?: string): string =>
   `jobs-state/${type}-${id}${node === undefined ? '' : `/${node}`}`;
 
-/** Jobs of one type, or all. */
+/** Returns the jobs of the given type, or all jobs. */
 export function jobs(store: ConfigStore, type?: string): Section[] {
   const all = parseSections(store.get(jobsCfg)?.text ?? '').filter((job) => job.type !== undefined);
   return type === undefined ? all : all.filter((job) => job.type === type);
 }
 
-/** Throws RyokanError 'not-found'. */
+/** Returns the job, or throws RyokanError 'not-found'. */
 export function requireJob(store: ConfigStore, type: string, id: string): Section {
   const found = jobs(store, type).find((job) => job.id === id);
   if (!found) throw new RyokanError('not-found', msg('job.missing')`no such job '${id}'`);
   return found;
 }
 
-/** Throws RyokanError 'exists': ids are unique over all types. */
+/** Throws RyokanError 'exists' if the ID is taken. IDs are unique across all job types. */
 export async function createJob(store: ConfigStore, job: Section, author: string): Promise<void> {
   await changeSections(store, jobsCfg, { author }, (sections) => {
     if (sections.some((one) => one.id === job.id)) {
@@ -43,7 +43,7 @@ export async function createJob(store: ConfigStore, job: Section, author: string
   });
 }
 
-/** Throws RyokanError 'not-found'. */
+/** Throws RyokanError 'not-found' if the job does not exist. */
 export async function changeJob(
   store: ConfigStore,
   type: string,
@@ -57,7 +57,7 @@ export async function changeJob(
   });
 }
 
-/** Throws RyokanError 'not-found'. */
+/** Throws RyokanError 'not-found' if the job does not exist. */
 export async function removeJob(store: ConfigStore, type: string, id: string, author: string): Promise<void> {
   const job = requireJob(store, type, id);
   await changeSections(store, jobsCfg, { author }, (sections) =>
@@ -73,7 +73,10 @@ export async function removeJob(store: ConfigStore, type: string, id: string, au
 
 export const isEnabled = (job: Section): boolean => sectionValue(job, 'enabled') !== '0';
 
-/** When the job runs next after `after`; both in milliseconds. Undefined for never, also when its schedule is none. */
+/**
+ * Returns the time of the job's first run after `after`, both in ms. Returns undefined if the job never runs
+ * again or its schedule is invalid.
+ */
 export function nextRun(job: Section, after: number): number | undefined {
   try {
     return nextEvent(parseCalendarEvent(sectionValue(job, 'schedule') ?? ''), after);
@@ -82,13 +85,13 @@ export function nextRun(job: Section, after: number): number | undefined {
   }
 }
 
-/** Seconds since the epoch; undefined when it has not run yet. */
+/** Returns the time of the last run in seconds since the epoch, or undefined if the job has never run. */
 export function lastRun(store: ConfigStore, job: Section, node?: string): number | undefined {
   const text = store.get(statePath(job, node))?.text;
   return text === undefined ? undefined : Number.parseInt(text, 10);
 }
 
-/** True when the run that is due at `due` (milliseconds) is this node's to make. */
+/** Tries to claim the run that is due at `due` (in ms). Returns true if this node should perform it. */
 export async function claimRun(
   store: ConfigStore,
   job: Section,

@@ -1,4 +1,4 @@
-/** What daemon and workers tell each other over run/worker.sock: one JSON text a line. */
+/** Messages between the daemon and its workers, sent over run/worker.sock as one JSON object per line. */
 import type { TextsByProperty } from '@ryokan/api/text.ts';
 
 export interface Job {
@@ -8,7 +8,7 @@ export interface Job {
   readonly user: string;
 }
 
-/** A line of a task's log as clients get it; `n` counts from 1. */
+/** A task log line as sent to clients. `n` starts at 1. */
 export interface LogLine {
   readonly n: number;
   readonly t: string;
@@ -17,11 +17,14 @@ export interface LogLine {
 
 export type ToWorker =
   | { readonly type: 'job'; readonly job: Job }
-  /** End the task and take back what it began. */
+  /** Stops the task and rolls back its changes. */
   | { readonly type: 'stop' };
 
 export type ToDaemon =
-  /** First message on a connection; `upid` when the worker is in the middle of a task (the daemon was restarted). */
+  /**
+   * First message on a connection. `upid` is set if the worker is running a task, which happens after a
+   * daemon restart.
+   */
   | { readonly type: 'hello'; readonly pid: number; readonly pstart: number; readonly upid?: string }
   | { readonly type: 'log'; readonly upid: string; readonly line: LogLine }
   | {
@@ -32,10 +35,12 @@ export type ToDaemon =
       readonly texts?: TextsByProperty;
     }
   | { readonly type: 'end'; readonly upid: string }
-  /** The task ended well. The worker takes another one, or ends when the daemon closes the connection. */
+  /**
+   * The task succeeded. The worker waits for another task and exits when the daemon closes the connection.
+   */
   | { readonly type: 'idle' };
 
-/** Calls back for each complete line of a stream of JSON lines. */
+/** Returns a data handler that calls `onMessage` for each complete line of a JSON Lines stream. */
 export function jsonLines<T>(onMessage: (message: T) => void): (chunk: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   return (chunk) => {

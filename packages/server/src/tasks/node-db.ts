@@ -1,7 +1,7 @@
 /**
- * node.db: the task index, locks and undo records of this node. Daemon and workers open it at the same time.
- * Losing its last moments in a power cut is no harm (tasks and locks end with the machine), so it does not wait
- * for the disk, unlike the config store.
+ * Access to node.db, which holds the task index, locks and undo records of this node. The daemon and its
+ * workers open it concurrently. Unlike the config store, it does not sync every write to disk. Losing the
+ * latest writes in a power failure is harmless, because tasks and locks do not survive a reboot.
  */
 
 import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
@@ -16,7 +16,7 @@ export interface UndoRecord {
   readonly args: Readonly<Record<string, string | number>>;
 }
 
-/** An undo as it is stored. */
+/** An undo record with its sequence number in the database. */
 export interface NumberedUndo extends UndoRecord {
   readonly seq: number;
 }
@@ -32,9 +32,9 @@ export interface LogLine {
   readonly uid: number;
   /** Seconds since the epoch. */
   readonly time: number;
-  /** Syslog priority: 3 error, 6 information. */
+  /** Syslog priority, 3 for errors and 6 for information. */
   readonly pri: number;
-  /** Program that wrote it. */
+  /** Name of the program that wrote the line. */
   readonly tag: string;
   readonly pid: number;
   /** `user@realm` or `user@realm!token`. */
@@ -42,7 +42,7 @@ export interface LogLine {
   readonly msg: string;
 }
 
-/** Begins the method name of a task that lives in the daemon, see TaskManager.inline. */
+/** Method name prefix of tasks that run inside the daemon. See `TaskManager.inline`. */
 export const inlinePrefix = 'inline.';
 
 type Row = [
@@ -55,7 +55,7 @@ const columns = `upid, node, pid, pstart, starttime, endtime, type, id, user, st
 export class NodeDb {
   private readonly db: SqliteDatabase;
   private readonly statements = new Map<string, unknown>();
-  /** Of calls with an Idempotency-Key. */
+  /** Stored responses to requests with an Idempotency-Key. */
   readonly answers: KeptAnswers;
 
   constructor(file: string) {
@@ -84,7 +84,7 @@ export class NodeDb {
     ).run(upid, node, pid, pstart, starttime, type, id, user, method);
   }
 
-  /** False when the task had ended before: the first end stands. */
+  /** Records the end of a task. If the task has already ended, keeps its status and returns false. */
   endTask(upid: string, status: AnyText, endtime: number): boolean {
     const ended = this.sql<SqlValue[]>(
       'UPDATE tasks SET endtime = ?, status = ? WHERE upid = ? AND endtime IS NULL',
@@ -98,7 +98,7 @@ export class NodeDb {
     return true;
   }
 
-  /** Ends the tasks that lived in a daemon which is gone. */
+  /** Marks the inline tasks of a previous daemon process as ended. */
   endInline(status: string, endtime: number): void {
     this.sql<SqlValue[]>(
       'UPDATE tasks SET endtime = ?, status = ? WHERE endtime IS NULL AND substr(method, 1, length(?)) = ?',
@@ -128,7 +128,10 @@ export class NodeDb {
     return { rows: rows.map(toTask), total };
   }
 
-  /** UPIDs of ended tasks beyond the newest `keep`, taken out of the index; their logs are the caller's to remove. */
+  /**
+   * Removes finished tasks beyond the newest `keep` from the index and returns their UPIDs. The caller must
+   * delete their logs.
+   */
   trim(keep: number): string[] {
     const upids = this.sql<[number], [string]>(
       `DELETE FROM tasks WHERE endtime IS NOT NULL AND rowid <= (SELECT max(rowid) FROM tasks) - ? RETURNING upid`,
@@ -139,7 +142,7 @@ export class NodeDb {
     return upids;
   }
 
-  /** Enters a line of the cluster log and lets those go that are older than the newest `keep`. */
+  /** Appends a line to the cluster log and deletes all but the newest `keep` lines. */
   addLogLine({ time, pri, tag, pid, user, msg }: Omit<LogLine, 'uid'>, keep: number): void {
     this.db.transaction(() => {
       this.sql<SqlValue[]>(
@@ -151,7 +154,10 @@ export class NodeDb {
     });
   }
 
-  /** Newest first, at most `max`; only those of `user` and its tokens when one is given. */
+  /**
+   * Returns up to `max` lines, newest first. If `user` is given, returns only the lines of that user and
+   * their API tokens.
+   */
   logLines(max: number, user?: string): LogLine[] {
     const sql = user === undefined ? '' : `WHERE ${isOwner}`;
     const values = user === undefined ? [] : [user, user, user];
@@ -170,7 +176,7 @@ export class NodeDb {
     );
   }
 
-  /** The newest undo of a task; undefined when there is none left. */
+  /** Returns the newest undo record of a task, or undefined if none is left. */
   newestUndo(upid: string): NumberedUndo | undefined {
     const row = this.sql<[string], [number, string, string]>(
       'SELECT seq, name, args FROM undos WHERE upid = ? ORDER BY seq DESC LIMIT 1',
@@ -205,7 +211,7 @@ export class NodeDb {
       .map(([args]) => JSON.parse(args) as UndoRecord['args']);
   }
 
-  /** Arguments of all undos of that name, of whatever task. */
+  /** Returns the arguments of all undo records with this name, across all tasks. */
   undosNamed(name: string): UndoRecord['args'][] {
     return this.sql<[string], [string]>('SELECT args FROM undos WHERE name = ?')
       .all(name)
@@ -216,13 +222,16 @@ export class NodeDb {
     this.sql<[string]>('DELETE FROM undos WHERE upid = ?').run(upid);
   }
 
-  /** Takes a lock; undefined when it is ours now, else its living holder. Locks of dead processes are taken over. */
+  /**
+   * Tries to acquire a lock. Returns undefined on success, or the current holder if its process is alive. A
+   * lock held by a dead process is taken over.
+   */
   lock(name: string, owner: LockOwner): LockOwner | undefined {
     const livingHolder = () => {
       const holder = this.lockHolder(name);
       return holder && isAlive(holder.pid, holder.pstart) ? holder : undefined;
     };
-    // Those who wait look often: only who may get it takes the database's write lock.
+    // Waiters poll frequently, so take the database write lock only if the lock appears to be free.
     const seen = livingHolder();
     if (seen) return seen;
     return this.db.transaction(() => {
@@ -253,7 +262,7 @@ export class NodeDb {
     return row && { owner: row[0], pid: row[1], pstart: row[2] };
   }
 
-  /** A prepared statement, kept by its text. */
+  /** Returns a prepared statement, cached by its SQL text. */
   private sql<Parameters extends readonly SqlValue[], Row extends readonly SqlValue[] = []>(
     text: string,
   ): SqliteStatement<Parameters, Row> {
@@ -269,7 +278,7 @@ export class NodeDb {
   }
 }
 
-/** A user or one of the user's tokens; the user stands for each of the three places. */
+/** SQL condition that matches a user or one of their API tokens. Bind the user to all three placeholders. */
 const isOwner = "(user = ? OR substr(user, 1, length(?) + 1) = ? || '!')";
 
 function conditions(filter: TaskFilter): { sql: string; values: SqlValue[] } {

@@ -1,4 +1,4 @@
-/** Locks in node.db; see locks.ts. */
+/** Implements the locks of locks.ts on top of node.db. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,8 +7,8 @@ import type { Locks } from './locks.ts';
 import type { LockOwner, NodeDb } from './node-db.ts';
 
 /**
- * A waiter looks again after this time (ms), more and more seldom. Contention is rare and mostly short; SQLite has no
- * way to wake another process.
+ * A waiter polls with exponential backoff between these delays, because SQLite cannot wake another process.
+ * Contention is rare and usually brief.
  */
 const firstPause = 10;
 const longestPause = 250;
@@ -18,7 +18,7 @@ export class NodeLocks implements Locks {
 
   constructor(
     private readonly db: NodeDb,
-    /** UPID or `daemon`. */
+    /** Returns the current UPID, or `daemon`. */
     private readonly owner: () => string,
   ) {}
 
@@ -27,7 +27,7 @@ export class NodeLocks implements Locks {
     work: () => Promise<T>,
     options: { timeout?: number; signal?: AbortSignal } = {},
   ): Promise<T> {
-    // Two calls in one process are two owners.
+    // Each call gets a unique owner ID, so that calls in the same process also exclude each other.
     const owner = `${this.owner()}#${++this.counter}`;
     const me = { owner, pid: process.pid, pstart: processStat(process.pid)?.startTime ?? 0 };
     await this.take(name, me, options.timeout ?? 10_000, options.signal);

@@ -1,18 +1,22 @@
-/** Programs that a worker has started share its process group; those of a dead worker must not go on working. */
+/**
+ * Kills the process group of a dead worker. The programs that a worker starts share its process group and
+ * must not keep running without it.
+ */
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { processStat } from '../host/process/procfs.ts';
 
-/** How long killed processes may take to vanish (ms); one that hangs in the kernel takes for ever. */
+/** How long to wait for killed processes to exit. A process that is stuck in the kernel may never exit. */
 const patience = 3000;
 
 /**
- * Ends what is left of the group that the worker `pid`, started at `pstart`, was the leader of. Guests are not in it:
- * QEMU runs in a session of its own.
+ * Kills the remaining members of the process group led by the worker with this `pid` and start time `pstart`.
+ * Guests are not affected, because QEMU runs in its own session.
  */
 export async function endGroup(pid: number, pstart: number): Promise<void> {
   const leader = processStat(pid);
-  // The number names another process now, so the group had ended: a group's number is not given away while it exists.
+  // The PID was reused, so the group no longer exists. The kernel does not reuse a PID while a group with
+  // that ID exists.
   if (leader && leader.startTime !== pstart) return;
   for (const deadline = Date.now() + patience; Date.now() < deadline; await sleep(5)) {
     const members = livingMembers(pid);
@@ -21,7 +25,7 @@ export async function endGroup(pid: number, pstart: number): Promise<void> {
       try {
         process.kill(member, 'SIGKILL');
       } catch {
-        // It ended in between.
+        // The process has already exited.
       }
     }
   }

@@ -1,4 +1,7 @@
-/** What a task says, from the worker to those who read it later: English lines, and beside them their IDs. */
+/**
+ * Tests the path of task output from the worker to later readers. Lines are stored in English, and their
+ * message IDs are stored separately.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Runs one task to its end inside a worker process: context, log, undo on failure, exit status. */
+/**
+ * Runs a single task inside a worker process. Provides its context and log, rolls back on failure and records
+ * the exit status.
+ */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, inOneLine, msg, Text, withTexts } from '@ryokan/api/text.ts';
 import type { Job, ToDaemon } from './messages.ts';
@@ -12,14 +15,17 @@ export interface RunTaskOptions {
   readonly logFolder: string;
   readonly undos: UndoTable;
   readonly signal: AbortSignal;
-  /** Tells the daemon; must not throw. */
+  /** Sends a message to the daemon. Must not throw. */
   readonly tell: (message: ToDaemon) => void;
 }
 
-/** At most this many progress messages a second go to the daemon. */
+/** Minimum interval between progress messages to the daemon. */
 const progressEvery = 100;
 
-/** Never throws: the status says how it went. Resolves with true when it went well. */
+/**
+ * Runs a task and resolves to true if it succeeded. A failure is recorded in the task's status instead of
+ * being thrown.
+ */
 export async function runTask(
   job: Job,
   work: (task: TaskContext) => Promise<void>,
@@ -87,5 +93,5 @@ export async function runTask(
 /** The exit status of a task that was stopped. */
 export const interrupted = msg('task.interrupted')`interrupted by signal`;
 
-/** The last line of a failed task's log. */
+/** Formats the last line of a failed task's log. */
 export const taskError = (status: AnyText): Text => msg('task.error')`TASK ERROR: ${status}`;

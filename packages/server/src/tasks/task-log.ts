@@ -1,6 +1,7 @@
 /**
- * The log of a task: a text file, DATA/log/tasks/<last hex digit of the start time>/<UPID>, appended line by line. Lines are
- * English; beside it `<UPID>.texts` has those that are messages with an ID, one JSON text a line, for clients that translate.
+ * Each task appends its log to the text file `DATA/log/tasks/<last hex digit of the start time>/<UPID>`. The
+ * lines are in English. For clients that translate, messages that have an ID are also written to
+ * `<UPID>.texts`, one JSON object per line.
  */
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -12,13 +13,16 @@ import { eachLine } from '../host/line-file.ts';
 
 export function taskLogPath(folder: string, upid: string): string {
   const starttime = parseUpid(upid)?.starttime ?? 0;
-  // A UPID may hold a slash only in its id field; a file name cannot.
+  // The ID field of a UPID may contain a slash, which is not valid in a file name.
   return join(folder, (starttime & 15).toString(16).toUpperCase(), upid.replaceAll('/', '%2f'));
 }
 
 const textsPath = (folder: string, upid: string): string => `${taskLogPath(folder, upid)}.texts`;
 
-/** Writes what it can: a full disk must neither fail the task nor keep its undos from running. */
+/**
+ * Ignores out-of-space errors, because a full disk must not fail the task or prevent its undo steps from
+ * running.
+ */
 export class TaskLogWriter {
   private readonly path: string;
   private readonly texts: string;
@@ -47,7 +51,7 @@ export class TaskLogWriter {
   }
 }
 
-/** The messages of a task's log by their English line. */
+/** Returns the translatable messages of a task log, keyed by their English text. */
 export async function taskLogTexts(folder: string, upid: string): Promise<ReadonlyMap<string, WireText>> {
   const texts = new Map<string, WireText>();
   await eachLine(textsPath(folder, upid), (line) => {
@@ -55,7 +59,7 @@ export async function taskLogTexts(folder: string, upid: string): Promise<Readon
       const text = JSON.parse(line) as WireText;
       texts.set(text.text.trimEnd(), text);
     } catch {
-      // Cut off by a full disk: that line stays English.
+      // The entry was truncated by a full disk, so its log line stays untranslated.
     }
   });
   return texts;

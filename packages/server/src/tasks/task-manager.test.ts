@@ -66,7 +66,7 @@ test('stopping a task of the daemon ends that task, calls its owner, and signals
 test('tasks of a daemon that is gone have ended; its process group is left alone', async () => {
   const first = await openManager();
   const task = first.inline('vncproxy', '100', 'root@pam', () => {});
-  // No close: the daemon was killed. This process stands for the group that must live on.
+  // Skip `close` to simulate a killed daemon. The test process plays the process group that must survive.
   const second = await openManager();
   expect(second.get(task.upid)).toMatchObject({ status: 'the node was stopped' });
   second.close();

@@ -1,4 +1,7 @@
-/** The daemon's side of tasks: starts them in workers, follows them, and cleans up after dead ones. */
+/**
+ * Manages tasks in the daemon. Starts them in workers, tracks their state and cleans up after workers that
+ * died.
+ */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -25,13 +28,13 @@ export interface TaskManagerOptions {
   readonly logFolder: string;
   readonly socket: string;
   readonly workerCommand: readonly string[];
-  /** See WorkerPoolOptions. */
+  /** See `WorkerPoolOptions`. */
   readonly patience?: number;
   readonly undos: UndoTable;
   readonly log: Logger;
-  /** A task has begun, ended, or come further. */
+  /** Called when a task starts, ends or reports progress. */
   readonly onTask: (row: TaskRow) => void;
-  /** It has begun or ended: once for each. */
+  /** Called once when a task starts and once when it ends. */
   readonly onBeginOrEnd?: (row: TaskRow) => void;
   readonly onLog: (row: TaskRow, line: LogLine) => void;
 }
@@ -39,22 +42,22 @@ export interface TaskManagerOptions {
 interface Running {
   row: TaskRow;
   worker: Worker | undefined;
-  /** How a task that lives in the daemon is stopped. */
+  /** Stops the task. Set only for inline tasks. */
   readonly stop?: (status: AnyText) => void;
   readonly waiters: ((row: TaskRow) => void)[];
 }
 
-/** Ended tasks that stay in the index. */
+/** Number of finished tasks to keep in the index. */
 const keptTasks = 5000;
-/** The index is cut back after as many ends of tasks. */
+/** The index is trimmed each time this many tasks have ended. */
 const trimEvery = 500;
-/** How long a worker may take to connect again after a restart of the daemon (ms). */
+/** Time that a worker has to reconnect after a daemon restart. */
 const adoptWithin = 5000;
-/** Time until another try when the end of a task could not be recorded (ms). */
+/** Retry delay if the end of a task could not be recorded. */
 const tryAgainAfter = 5000;
 /** How long the daemon's start waits for the undos of interrupted tasks in a cluster. */
 const startupUndoWaitMs = 3000;
-/** Exit status of a task that ended with its daemon. */
+/** Exit status of an inline task whose daemon exited. */
 const daemonEnded = msg('task.daemonEnded')`the node was stopped`;
 
 const now = (): number => Math.floor(Date.now() / 1000);
@@ -81,7 +84,10 @@ export class TaskManager implements Tasks {
     });
   }
 
-  /** Finds the tasks that outlived the daemon, cleans up after those that did not, and readies the spare worker. */
+  /**
+   * Adopts the tasks that survived a daemon restart, cleans up after those that did not, and starts the spare
+   * worker.
+   */
   async open(): Promise<void> {
     const { db } = this.options;
     db.endInline(String(daemonEnded), now());
@@ -132,7 +138,10 @@ export class TaskManager implements Tasks {
     return row.upid;
   }
 
-  /** A worker and the task's row in the index; when that fails, what the caller changed before is taken back. */
+  /**
+   * Acquires a worker and adds the task to the index. On failure, rolls back the caller's preparation by
+   * running `undo`.
+   */
   private async prepare(
     type: string,
     id: string,
@@ -170,8 +179,8 @@ export class TaskManager implements Tasks {
   }
 
   /**
-   * A task that lives in the daemon and does no work of its own, such as an open console. `onStop` is called when
-   * somebody stops it; the task has ended by then.
+   * Registers a task that runs inside the daemon and does no work itself, such as an open console. `onStop`
+   * is called when the task is stopped, after it has been marked as ended.
    */
   inline(
     type: string,
@@ -218,7 +227,7 @@ export class TaskManager implements Tasks {
     if (!task || rehearsed(`stops the task ${upid}`)) return;
     if (task.stop) task.stop(interrupted);
     else if (task.worker) task.worker.send({ type: 'stop' });
-    // After a restart of the daemon, before the worker has connected again.
+    // The worker has not reconnected yet after a daemon restart.
     else if (isAlive(task.row.pid, task.row.pstart)) process.kill(task.row.pid, 'SIGTERM');
   }
 
@@ -243,7 +252,10 @@ export class TaskManager implements Tasks {
     for (const task of [...this.running.values()]) task.stop?.(daemonEnded);
   }
 
-  /** Puts a new task into the index. UPIDs of one process and second differ in their counter of the start time. */
+  /**
+   * Adds a new task to the index. If the same process starts identical tasks within one second, the start
+   * time is incremented to keep the UPID unique.
+   */
   private register(
     type: string,
     id: string,
@@ -302,7 +314,10 @@ export class TaskManager implements Tasks {
     }
   }
 
-  /** Tasks whose worker was alive at start but has not connected, as long as there are any: did they end meanwhile? */
+  /**
+   * Polls the tasks whose worker was alive at daemon startup but has not reconnected, and cleans up if the
+   * worker has exited. Stops when no such task is left.
+   */
   private watchUnconnected(): void {
     const unconnected = () => [...this.running.values()].filter((task) => !task.worker && !task.stop);
     if (unconnected().length === 0) return;
@@ -313,7 +328,10 @@ export class TaskManager implements Tasks {
     };
   }
 
-  /** A disk that is full, or a database that is locked for long, must not leave a task that runs for ever. */
+  /**
+   * Retries `work` until it succeeds, so that a full disk or a locked database cannot leave a task marked as
+   * running forever.
+   */
   private async untilDone(work: () => void | Promise<void>): Promise<void> {
     try {
       await work();
@@ -323,12 +341,15 @@ export class TaskManager implements Tasks {
     }
   }
 
-  /** What fails here (a full disk) is told in the log; the daemon serves on. */
+  /** Logs a failure, such as a full disk, instead of letting it crash the daemon. */
   private inBackground(work: Promise<void>): void {
     work.catch((error: unknown) => this.options.log.error({ err: error }, 'cleaning up after tasks failed'));
   }
 
-  /** Ends a task whose worker is gone: locks are free (their owner is dead), changes are taken back. */
+  /**
+   * Ends a task whose worker has died and rolls back its changes. Its locks are already free, because their
+   * owner is dead.
+   */
   private finishDeadTask(row: TaskRow): Promise<void> {
     const { db, undos, logFolder } = this.options;
     return this.untilDone(async () => {

@@ -1,25 +1,31 @@
-/** What a running task sees. The same interface serves a worker process and a test. */
+/** Context of a running task. Worker processes and tests use the same interface. */
 import type { AnyText } from '@ryokan/api/text.ts';
 
 export interface TaskContext {
   readonly upid: string;
   readonly user: string;
-  /** Aborted when a person stops the task or the node shuts down; pass it on to `run` and to waits. */
+  /**
+   * Aborted when a user stops the task or the node shuts down. Pass it to `run` and to anything that waits.
+   */
   readonly signal: AbortSignal;
   /** Writes one line to the task's log. */
   readonly log: (line: AnyText) => void;
-  /** A line that turns the task's end into `WARNINGS: N`. */
+  /** Logs a warning, which changes the task's exit status to `WARNINGS: N`. */
   readonly warn: (line: AnyText) => void;
-  /** How far the task is, 0..1; shown live, not kept. */
+  /** Reports progress from 0 to 1. It is shown live and not stored. */
   progress(fraction: number, note?: AnyText): void;
   /**
-   * Registers how to take back a change just made to the host (a tap, a volume, a lock). When the task fails, is
-   * aborted or its worker dies, undos run newest first. `name` and `args` are recorded on disk before this resolves,
-   * so that the daemon can run them after a worker's sudden death; see tasks/undo.ts for the known names.
+   * Registers an undo step for a change that was just made to the host, such as a tap device, volume or lock.
+   * Undo steps run newest first if the task fails, is aborted or loses its worker. `name` and `args` are
+   * written to disk before this returns, so that the daemon can run the step after a worker crash. See
+   * tasks/undo.ts for the known names.
    */
   undo(name: string, args: Readonly<Record<string, string | number>>): void;
-  /** The work so far stands: forget the registered undos. */
+  /** Commits the work so far by discarding the registered undo steps. */
   keep(): void;
-  /** Runs the registered undos now, newest first: a part of the work failed, the task goes on. */
+  /**
+   * Runs the registered undo steps immediately, newest first. Use this if part of the work failed but the
+   * task continues.
+   */
   takeBack(): Promise<void>;
 }

@@ -1,4 +1,6 @@
-/** Starting and following tasks, as seen by handlers. task-manager.ts is the daemon's side of it. */
+/**
+ * The interface that API handlers use to start and track tasks. The daemon implements it in task-manager.ts.
+ */
 import type { Method, ParamsOf } from '@ryokan/api/method.ts';
 import type { TextsByProperty, WireText } from '@ryokan/api/text.ts';
 import type { UndoRecord } from './node-db.ts';
@@ -13,16 +15,16 @@ export interface TaskRow {
   readonly starttime: number;
   readonly endtime?: number;
   readonly type: string;
-  /** What the task works on: a VMID, a storage; may be empty. */
+  /** ID of the object that the task works on, such as a VMID or a storage. May be empty. */
   readonly id: string;
   /** `user@realm` or `user@realm!token`. */
   readonly user: string;
-  /** Only when ended: `OK`, `WARNINGS: 2` or the error. */
+  /** `OK`, `WARNINGS: 2` or an error message. Set only after the task has ended. */
   readonly status?: string;
-  /** 0..1 while running, when the task says so. */
+  /** Progress from 0 to 1, if the task is running and reports it. */
   readonly progress?: number;
   readonly note?: string;
-  /** `status` and `note` with their IDs. */
+  /** Message IDs of `status` and `note`, for translation. */
   readonly texts?: TextsByProperty;
 }
 
@@ -30,12 +32,12 @@ export interface TaskFilter {
   readonly start?: number;
   readonly limit?: number;
   readonly vmid?: number;
-  /** Text that the user contains. */
+  /** Matches users whose name contains this string. */
   readonly user?: string;
-  /** Exactly this user, with its tokens. */
+  /** Matches exactly this user and their API tokens. */
   readonly owner?: string;
   readonly typefilter?: string;
-  /** ok, warning, error, unknown. */
+  /** Any of `ok`, `warning`, `error` and `unknown`. */
   readonly statusfilter?: readonly string[];
   readonly source?: 'archive' | 'active' | 'all';
   readonly since?: number;
@@ -45,8 +47,8 @@ export interface TaskFilter {
 
 export interface Tasks {
   /**
-   * Starts a task method in a worker and resolves to its UPID as soon as it is visible. `undo` takes back what was
-   * changed in preparation, should the task fail.
+   * Starts a task method in a worker and resolves to its UPID as soon as the task is in the index. If the
+   * task fails, `undo` rolls back the changes that the caller made in preparation.
    */
   start<M extends Method>(
     method: M,
@@ -56,11 +58,11 @@ export interface Tasks {
   ): Promise<string>;
   list(filter?: TaskFilter): { rows: TaskRow[]; total: number };
   get(upid: string): TaskRow | undefined;
-  /** Lines `start`..`start+limit` of a task's log, and how many there are. */
+  /** Returns up to `limit` lines of a task log beginning at `start`, and the total number of lines. */
   log(upid: string, start: number, limit: number): Promise<{ lines: string[]; total: number }>;
-  /** The messages with an ID in a task's log, by their English line. */
+  /** Returns the translatable messages of a task log, keyed by their English text. */
   logTexts(upid: string): Promise<ReadonlyMap<string, WireText>>;
-  /** Asks a running task to stop; no error when it has ended. */
+  /** Asks a running task to stop. Does nothing if it has already ended. */
   stop(upid: string): Promise<void>;
   /** Resolves when the task has ended. */
   wait(upid: string, signal?: AbortSignal): Promise<TaskRow>;

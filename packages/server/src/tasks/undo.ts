@@ -1,6 +1,7 @@
 /**
- * How changes to the host are taken back. The names stand in node.db beside plain arguments, so that the daemon can
- * undo what a dead worker had begun. Each undo must be safe to run twice and when there is nothing to undo.
+ * Registry of undo steps, which roll back changes to the host. Steps are recorded in node.db by name with
+ * plain arguments, so that the daemon can roll back the work of a dead worker. Each step must be idempotent
+ * and safe to run when there is nothing to undo.
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
@@ -117,7 +118,7 @@ export class UndoTable {
     }
   }
 
-  /** Runs one undo; rejects when it is unknown or fails. */
+  /** Runs a single undo step. Rejects if the step is unknown or fails. */
   async run(
     undo: UndoRecord,
     context: UndoContext = { interrupted: false, catchUp: () => this.cluster.catchUp(), remember: () => {} },
@@ -128,7 +129,7 @@ export class UndoTable {
   }
 }
 
-/** Undo records in memory, for those who run tasks without a node. */
+/** Returns in-memory undo records, for running tasks without a node database. */
 export function undoRecords(records: readonly UndoRecord[]): UndoRecords {
   let left = records.map((record, seq) => ({ ...record, seq, deferred: false }));
   return {
@@ -143,7 +144,7 @@ export function undoRecords(records: readonly UndoRecord[]): UndoRecords {
   };
 }
 
-/** The text argument `key` of an undo. */
+/** Returns the argument `key` of an undo step as a string. */
 export function textArg(args: UndoArgs, key: string): string {
   return String(args[key] ?? '');
 }

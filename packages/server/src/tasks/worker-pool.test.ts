@@ -11,7 +11,7 @@ let folder: string;
 let pool: WorkerPool;
 let gone: number[];
 
-/** Connects, says hello and waits: what a worker does before it has a job. Each job is done at once. */
+/** A fake worker that connects, sends hello and waits for jobs. It completes each job immediately. */
 const idleWorker = `
   const socket = require('node:net').connect(process.argv[2]);
   socket.write(JSON.stringify({ type: 'hello', pid: process.pid, pstart: 1 }) + '\\n');

@@ -1,7 +1,7 @@
 /**
- * Worker processes and the socket they connect to. One idle worker waits as a spare, so that a task starts in
- * milliseconds; when it is taken the next one is started. Workers are their own sessions: they outlive the daemon,
- * and reconnect when it is back.
+ * Manages worker processes and the socket that they connect to. One idle worker is kept as a spare so that a
+ * task starts within milliseconds, and it is replaced when it is taken. Each worker runs in its own session,
+ * so it survives a daemon restart and reconnects afterwards.
  */
 import { spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ export interface Worker {
   readonly pid: number;
   readonly pstart: number;
   send(message: ToWorker): void;
-  /** Ends it; only while it has no job. */
+  /** Makes the worker exit. Call this only while it has no job. */
   dismiss(): void;
 }
 
@@ -27,41 +27,44 @@ export interface WorkerPoolOptions {
   /** Program and arguments that start a worker. */
   readonly command: readonly string[];
   readonly log: Logger;
-  /** A message of a worker that runs a task, except hello. */
+  /** Called for each message from a worker that runs a task, except `hello`. */
   readonly onMessage: (message: ToDaemon, worker: Worker) => void;
-  /** A worker that runs `upid` has connected again after a restart of the daemon. */
+  /** Called when the worker that runs `upid` reconnects after a daemon restart. */
   readonly onAdopted: (upid: string, worker: Worker) => void;
-  /** How long a task waits for its worker (ms); default 2 minutes. */
+  /** How long a task waits for a worker. Defaults to 2 minutes. */
   readonly patience?: number;
-  /** The connection of a worker ended: its process is gone. */
+  /** Called when the connection to a worker closes, which means that its process has exited. */
   readonly onGone: (worker: Worker) => void;
 }
 
-/** Milliseconds between taking the spare and starting the next one. */
+/** Delay between taking the spare worker and starting the next one. */
 const refillDelay = 150;
-/** Milliseconds until another try when a worker could not be started. */
+/** Retry delay after a worker failed to start. */
 const retryDelay = 1000;
-/** Processes that start at the same time: more would only slow each other down, and the tasks that run. */
+/**
+ * Maximum number of workers that start concurrently. More would only slow down each other and the running
+ * tasks.
+ */
 const maxStarting = Math.min(4, Math.ceil(availableParallelism() / 2));
-/** Workers that short tasks can keep a machine busy with. */
+/** Number of workers that is enough to saturate the machine with short tasks. */
 const enoughForShort = availableParallelism() + 1;
-/** For so long after a worker has gone from one task to the next (ms), more of the same are expected to come free. */
+/** For this long after a worker finished a task, the pool expects more workers to become free soon. */
 const reuseHolds = 1000;
-/** How long workers that have run tasks wait for more of them (ms). */
+/** How long a worker that has run a task stays idle waiting for another one. */
 const restHolds = 5000;
-/** A timer may come this much too early (ms). */
+/** Tolerance for timers that fire early. */
 const timerSlack = 20;
-/** Workers at the same time, of about 60 MB each; further tasks wait for one to end. */
+/** Each worker uses about 60 MB. Beyond this limit, tasks wait for a free worker. */
 const maxWorkers = 64;
-/** How long a task waits for its worker (ms): many that come at once have to wait for each other on a small machine. */
+/** How long a task waits for a worker. On a small machine, a burst of tasks can queue for a long time. */
 const defaultPatience = 120_000;
 
 export class WorkerPool {
   private server: Server | undefined;
   private readonly idle: Worker[] = [];
-  /** Workers that have run a task. */
+  /** Workers that have already run a task. */
   private readonly used = new WeakSet<Worker>();
-  /** All that are connected, the idle ones too. */
+  /** All connected workers, including idle ones. */
   private readonly connected = new Set<Worker>();
   private readonly waiting: ((worker: Worker) => void)[] = [];
   private starting = 0;
@@ -79,10 +82,13 @@ export class WorkerPool {
     this.refill();
   }
 
-  /** A worker of the caller's own; the spare when there is one. Rejects with 'failed' when none comes in time. */
+  /**
+   * Returns a worker for the caller's exclusive use, preferring the spare. Rejects with 'failed' if none
+   * becomes available in time.
+   */
   take(): Promise<Worker> {
     const spare = this.idle.shift();
-    // The next spare starts a little later: the task comes first, and starting Node.js keeps a core busy.
+    // Delay the next spare so that the task has priority, because starting Node.js keeps a core busy.
     if (spare) {
       this.refillIn(refillDelay);
       return Promise.resolve(spare);
@@ -104,7 +110,7 @@ export class WorkerPool {
   close(): void {
     this.closed = true;
     this.server?.close();
-    // An idle worker ends when its connection does; busy ones go on and reconnect.
+    // An idle worker exits when its connection closes. Busy workers keep running and reconnect later.
     for (const worker of this.idle) worker.dismiss();
   }
 
@@ -114,19 +120,20 @@ export class WorkerPool {
 
   private refill(): void {
     const wanted = this.waiting.length + 1;
-    // Starting a process takes longer than a short task, and takes its time away from those that run.
+    // Limit the pool while tasks are short. Starting a process takes longer than such a task and uses CPU
+    // time that the running tasks need.
     const short = performance.now() - this.lastReuse < reuseHolds;
     const most = short && this.waiting.length > 0 ? enoughForShort : maxWorkers;
     const room = () => this.starting < maxStarting && this.connected.size + this.starting < most;
     while (!this.closed && this.idle.length + this.starting < wanted && room()) this.startOne();
-    // A task that waits behind long ones needs a worker of its own after all.
+    // Check again later, because a task that is queued behind long-running tasks does need a new worker.
     if (most === enoughForShort) this.refillIn(reuseHolds);
   }
 
   private startOne(): void {
     const [program, ...args] = this.options.command as [string, ...string[]];
     this.starting++;
-    // Backups pack data on these threads: a look at a file must not wait for that.
+    // Enlarge the libuv thread pool, so that file operations do not queue behind backup compression.
     const env = { ...process.env, ...returnsMemory, UV_THREADPOOL_SIZE: '16' };
     const child = spawn(program, args, { detached: true, env, stdio: ['ignore', 'inherit', 'inherit'] });
     child.on('error', (error) => {
@@ -145,7 +152,7 @@ export class WorkerPool {
     child.unref();
   }
 
-  /** Started, but not connected yet. */
+  /** PIDs of workers that have started but not yet connected. */
   private readonly pendingPids = new Set<number>();
 
   private accept(socket: Socket): void {
@@ -173,7 +180,8 @@ export class WorkerPool {
   }
 
   /**
-   * One process for many short tasks that follow each other; when none has come for a while, a new one is the spare.
+   * Reuses a worker that has finished its task, so that one process can serve a series of short tasks. If no
+   * task arrives for a while, a fresh spare replaces it.
    */
   private idleAgain(worker: Worker): void {
     this.lastReuse = performance.now();
@@ -185,13 +193,16 @@ export class WorkerPool {
     setTimeout(() => this.trim(), restHolds).unref();
   }
 
-  /** After a burst: what tasks have left in memory goes with their processes. */
+  /**
+   * Replaces used workers with a fresh spare after a burst, which frees the memory that their tasks left
+   * behind.
+   */
   private trim(): void {
     if (this.closed || performance.now() - this.lastReuse < restHolds - timerSlack) return;
-    // Without one there is nothing to exchange, and how many may start is for refill alone to say.
+    // Without a used worker there is nothing to replace, and only `refill` decides how many workers to start.
     if (!this.idle.some((worker) => this.used.has(worker))) return;
     const fresh = this.idle.find((worker) => !this.used.has(worker));
-    // A task that comes now must not wait for the new one.
+    // Keep a used worker until the fresh one is ready, so that a new task does not have to wait.
     if (!fresh && this.starting === 0) this.startOne();
     const kept = [fresh ?? this.idle[0]].filter((worker) => worker !== undefined);
     const rest = this.idle.filter((worker) => !kept.includes(worker));
@@ -204,7 +215,7 @@ export class WorkerPool {
       pid: hello.pid,
       pstart: hello.pstart,
       send: (message) => socket.write(`${JSON.stringify(message)}\n`),
-      // Without a job it ends when its connection does.
+      // A worker without a job exits when its connection closes.
       dismiss: () => socket.destroy(),
     };
     this.connected.add(worker);

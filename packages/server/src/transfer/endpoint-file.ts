@@ -1,4 +1,7 @@
-/** How the task that receives a guest tells the daemon where it listens, and learns that all has been sent. */
+/**
+ * Files through which the receiving task tells the daemon its endpoint and learns that the transfer is
+ * complete.
+ */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,23 +13,23 @@ const landingPath = (paths: DataPaths, name: number | string): string =>
 const sentPath = (paths: DataPaths, name: number | string): string => join(paths.qemuRun, `${name}.sent`);
 
 export function announceLanding(paths: DataPaths, name: number | string, landing: Landing): void {
-  // The daemon may read it at any moment.
+  // Write atomically, because the daemon can read the file at any time.
   const path = landingPath(paths, name);
   writeFileSync(`${path}.new`, JSON.stringify(landing), { mode: 0o600 });
   renameSync(`${path}.new`, path);
 }
 
-/** Undefined as long as nothing listens. */
+/** Returns the endpoint, or undefined if the task is not listening yet. */
 export function readLanding(paths: DataPaths, name: number | string): Landing | undefined {
   const path = landingPath(paths, name);
   return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as Landing) : undefined;
 }
 
-/** How long the new node lets the old one wait for its answer (ms), and how often it looks. */
+/** Maximum time that the target node holds the source's request while waiting for the endpoint. */
 const landingPatience = 300;
 const lookEvery = 2;
 
-/** Waits a moment for it: the old node learns at once where to send the guest. */
+/** Waits briefly for the endpoint (long polling), so that the source node learns it as soon as it exists. */
 export async function nextLanding(paths: DataPaths, name: number | string): Promise<Landing | undefined> {
   for (let waited = 0; ; waited += lookEvery) {
     const landing = readLanding(paths, name);

@@ -1,4 +1,4 @@
-/** Which volumes of a VM only its node has, so that they have to move with it. */
+/** Finds the VM volumes that are on local storage and must be migrated with the VM. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -11,11 +11,11 @@ import { qemuKind } from '../guests/qemu/kind.ts';
 import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
 
 export interface LocalVolume {
-  /** `scsi0`, `unused1`, …; of a snapshot's memory its name. */
+  /** Config key, such as `scsi0` or `unused1`. For snapshot memory, this is the snapshot name. */
   readonly key: string;
   readonly volid: string;
   readonly kind: 'disk' | 'unused' | 'cdrom' | 'cloudinit' | 'memory';
-  /** A snapshot of the guest names it, too. */
+  /** True if a snapshot of the guest references the volume. */
   readonly inSnapshot: boolean;
 }
 
@@ -27,7 +27,7 @@ export function localVolumes(services: StorageServices, file: GuestConfigFile): 
   );
 }
 
-/** Storages that the VM needs and the node `target` does not have; those of local volumes are not among them. */
+/** Returns the shared storages that the VM uses and that are not available on `target`. */
 export function missingStorages(services: StorageServices, file: GuestConfigFile, target: string): string[] {
   const used = new Set(volumesIn(file).map(({ volid }) => parseVolumeId(volid).storage));
   return [...used].filter(
@@ -35,7 +35,10 @@ export function missingStorages(services: StorageServices, file: GuestConfigFile
   );
 }
 
-/** Throws 'state' with the nodes that have what the target lacks. `missingOn`: storages that the guest needs and a node does not have. */
+/**
+ * Throws 'state' if the target lacks a storage, listing the nodes that have them all. `missingOn` returns the
+ * required storages that a node lacks.
+ */
 export function demandStorages(
   { store, settings }: Pick<GuestServices, 'store' | 'settings'>,
   vmid: number,

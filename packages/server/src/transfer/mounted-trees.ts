@@ -1,4 +1,4 @@
-/** File trees that another node sends, mounted where nothing but rsync sees them. */
+/** Mounts the target volumes of incoming file trees in a private namespace that only rsync uses. */
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { mountOf } from '../guests/lxc/copy/fill-volume.ts';
 import { MountNamespace } from '../guests/lxc/volumes/mount-namespace.ts';
@@ -10,7 +10,10 @@ export interface ArrivingTree {
   readonly format: string;
 }
 
-/** Resolves when all that `work` has written is on disk. It gets the place of each tree by its key. */
+/**
+ * Mounts the trees and runs `work`, which can look up each tree's location by key. Resolves once all written
+ * data is on disk.
+ */
 export async function withMountedTrees<T>(
   services: GuestServices,
   trees: readonly ArrivingTree[],

@@ -1,6 +1,7 @@
 /**
- * A file tree brought in line with that of another node: by rsync on both, over a connection that the nodes have made. What has not changed
- * since the last time is not sent again. Both see nothing but /usr and the tree, so that no link in a container's tree leads one of them elsewhere.
+ * Synchronizes a file tree with another node by running rsync on both ends of an existing connection.
+ * Unchanged files are not sent again. Both rsync processes see only /usr and the tree, so a symlink in a
+ * container's tree cannot redirect them.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,50 +12,52 @@ import { enterRoot } from '../guests/lxc/template/root-sandbox.ts';
 import { run } from '../host/process/exec.ts';
 import { holdProgram, type MustWait } from '../host/process/pause-when-full.ts';
 
-/** A folder in the mount namespace of a process. */
+/** A directory in the mount namespace of a process. */
 export interface TreePlace {
   readonly namespace: number;
   readonly folder: string;
 }
 
-/** Resolves when all that was written to the tree is on disk. */
+/** Flushes all data written to the tree to disk. */
 export async function flushTree({ namespace, folder }: TreePlace): Promise<void> {
   const enter = ['--target', String(namespace), '--mount', '--'];
   await run('nsenter', [...enter, 'sync', '--file-system', folder]);
 }
 
 export interface SentTree extends TreePlace {
-  /** Configuration key: what both nodes call it. */
+  /** Config key that identifies the tree on both nodes. */
   readonly key: string;
-  /** Its container runs: what vanishes or cannot be read meanwhile is left to the next time. */
+  /**
+   * True if the container is running. Files that vanish or cannot be read are then left for the next pass.
+   */
   readonly isInUse: boolean;
 }
 
 export interface SyncOptions {
-  /** Bytes a second. */
+  /** Rate limit in bytes per second. */
   readonly rateLimit?: number | undefined;
-  /** Holds the copy back while there is no room for it. */
+  /** Pauses the copy while the target is low on free space. */
   readonly mustWait?: MustWait;
   readonly signal: AbortSignal;
   readonly onProgress: (fraction: number) => void;
 }
 
 /**
- * What rsync runs instead of ssh: it writes the command for the other side and an empty line to the connection, which is file 3, then passes bytes
- * in both directions, and ends with the other side.
+ * Remote shell that rsync uses instead of ssh. It writes the remote command and an empty line to the
+ * connection (file descriptor 3), then relays data in both directions until the other side closes.
  */
 const relay = `sh -c 'printf "%s\\n" "$@" "" >&3; exec 4<&0; cat <&4 >&3 & exec cat <&3' sh`;
 
 const sending = [
   ...['--archive', '--hard-links', '--acls', '--xattrs', '--sparse', '--numeric-ids', '--delete'],
-  // Times are compared to the nanosecond: a file can change twice within a second.
+  // Compare times with nanosecond precision, because a file can change twice within a second.
   ...['--modify-window=-1', '--exclude=/lost+found', '--info=progress2', `--rsh=${relay}`],
 ];
 
-/** Exit codes of rsync: some files could not be read; some have vanished. */
+/** rsync exit codes for unreadable files (23) and vanished files (24). */
 const incomplete = [23, 24];
 
-/** Makes the other node's tree the same. Rejects with 'no-space' when that is full. */
+/** Syncs the tree to the other node. Rejects with 'no-space' if the target is full. */
 export async function sendTree(connection: Duplex, tree: SentTree, options: SyncOptions): Promise<void> {
   const { signal, rateLimit, mustWait, onProgress } = options;
   const limit = rateLimit === undefined ? [] : [`--bwlimit=${Math.max(1, Math.round(rateLimit / 1024))}`];
@@ -62,7 +65,7 @@ export async function sendTree(connection: Duplex, tree: SentTree, options: Sync
   if (mustWait) holdProgram(child, mustWait);
   child.stdout?.on('data', (data) => {
     const text = String(data);
-    // Of several lines the last one counts.
+    // Use the last progress line in the chunk.
     const percent = Number.parseInt(text.slice(0, text.lastIndexOf('%')).slice(-3), 10);
     if (percent >= 0) onProgress(percent / 100);
   });
@@ -75,7 +78,10 @@ export async function sendTree(connection: Duplex, tree: SentTree, options: Sync
   demandDone(tree.key, [{ code: isGood ? 0 : code, complaints }], 'rsync');
 }
 
-/** Serves one connection of `sendTree`; `placeOf` knows the trees by their keys. Errors are reported by the sending side. */
+/**
+ * Serves one connection from `sendTree`. `placeOf` looks up a tree by key. The sending side reports any
+ * errors.
+ */
 export async function receiveTree(
   connection: Duplex,
   placeOf: (key: string) => TreePlace,
@@ -92,7 +98,7 @@ export async function receiveTree(
   await ended;
 }
 
-/** The lines up to the empty one; what follows stays in the connection. */
+/** Reads lines up to the first empty line. The remaining data stays in the connection. */
 async function readCommand(connection: Duplex): Promise<string[]> {
   let head = Buffer.alloc(0);
   for (;;) {
@@ -128,7 +134,8 @@ function join(one: Duplex, other: Duplex): void {
   other.on('error', () => one.destroy());
   one.pipe(other);
   other.pipe(one);
-  // A node that dies says no end: rsync has to hear of it all the same, and does so only while it can write.
+  // A crashed node closes the connection without an EOF. Pass on the EOF and keep draining, because rsync
+  // only notices it while its writes do not block.
   one.on('close', () => other.end());
   other.on('close', () => {
     one.end();

@@ -1,4 +1,4 @@
-/** What the new node of a guest knows of the old one, and where it waits for that. */
+/** Target-side helpers that track the source node's config lock and choose the address to listen on. */
 import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,12 +9,15 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, readGuest, type StoredGuest } from '../guests/core/guest-store.ts';
 import type { Offer } from '../migration/protocol.ts';
 
-/** How long the locked configuration may take to reach this node (ms). */
+/** Timeout for the locked config to reach this node. */
 const configPatience = 20_000;
-/** How often it is checked that the other node still wants to give the guest away (ms). */
+/** Interval between checks that the source node has not canceled the migration. */
 const lookEvery = 2000;
 
-/** The configuration comes by another way than the call: it may be later. */
+/**
+ * Waits until the locked config is visible on this node. The store update can arrive later than the API
+ * request.
+ */
 export async function untilLocked(
   { store }: GuestServices,
   type: GuestType,
@@ -35,7 +38,10 @@ export async function untilLocked(
   }
 }
 
-/** The other node has a say until the end: when it takes the lock off, nobody waits here any longer. */
+/**
+ * Aborts `controller` if the source node changes the config. The source can cancel the migration at any time
+ * by removing the lock.
+ */
 export async function watchOrigin(
   { store }: GuestServices,
   { path, revision }: StoredGuest,
@@ -48,7 +54,7 @@ export async function watchOrigin(
   }
 }
 
-/** The address of this node in the network that migrations are to use; by default the one that the cluster knows. */
+/** Returns this node's address in the migration network, or its cluster address if no network is given. */
 export function addressFor({ store, settings }: GuestServices, network: string | undefined): string {
   if (network === undefined) return readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1';
   const wanted = new BlockList();

@@ -1,4 +1,7 @@
-/** Copies that would fill a storage of the new node wait for it, as those on that node itself do. */
+/**
+ * Pauses a copy while a storage of the target node is nearly full, just as local copies on that node are
+ * paused.
+ */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
@@ -8,7 +11,10 @@ import type { Arrival } from './target-task.ts';
 
 type Status = Pick<ResultOf<typeof nodeStorageStatus>, 'nearly-full'>;
 
-/** `statusOf`: what the new node says of one of its storages. */
+/**
+ * Returns the backpressure check for the target storages. `statusOf` queries the status of one storage on the
+ * target node.
+ */
 export function targetMustWait(
   { services, target, task }: Pick<Arrival, 'services' | 'target' | 'task'>,
   storages: Iterable<string>,

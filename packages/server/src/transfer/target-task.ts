@@ -1,4 +1,4 @@
-/** The task by which the new node receives a guest, as the old one sees it. */
+/** Source-side client for the task that receives a guest on the target node. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -10,10 +10,10 @@ import type { TaskContext } from '../tasks/task.ts';
 export interface Arrival {
   readonly services: GuestServices;
   readonly target: string;
-  /** Of the API of the new node. */
+  /** API path on the target node. */
   readonly path: string;
   readonly task: TaskContext;
-  /** Of `callAhead`. */
+  /** Promise returned by `preconnectToTarget`. */
   readonly connected?: Promise<void>;
 }
 
@@ -25,14 +25,17 @@ interface RemoteTask {
 const remoteTask = ({ services, target, task }: Arrival, upid: string): Promise<RemoteTask> =>
   callNode(services, target, { method: 'GET', path: `/nodes/${target}/tasks/${upid}/status` }, task.signal);
 
-/** Connects to the new node while this one still prepares the offer, which takes the same connection. Never rejects. */
+/**
+ * Opens the connection to the target node while the offer is still being prepared. The offer then reuses this
+ * connection. Never rejects.
+ */
 export const callAhead = ({ services, target }: Pick<Arrival, 'services' | 'target'>): Promise<void> =>
   callNode(services, target, { method: 'GET', path: '/version' }).then(
     () => {},
     () => {},
   );
 
-/** Begins the task of the new node; gives its UPID. */
+/** Starts the task on the target node and returns its UPID. */
 export async function beginArrival(
   { services, target, path, task, connected }: Arrival,
   offer: object,
@@ -42,12 +45,12 @@ export async function beginArrival(
   return callNode<string>(services, target, call, task.signal);
 }
 
-/** Ends the task of the new node, which has nothing to wait for any more. */
+/** Cancels the task on the target node so that it stops waiting for the guest. */
 export async function cancelArrival({ services, target }: Arrival, upid: string): Promise<void> {
   await callNode(services, target, { method: 'DELETE', path: `/nodes/${target}/tasks/${upid}` });
 }
 
-/** Waits until the new node listens. */
+/** Waits until the target node is listening and returns its endpoint. */
 export async function untilListening(arrival: Arrival, upid: string): Promise<Landing> {
   const { services, target, path, task } = arrival;
   for (;;) {
@@ -59,7 +62,10 @@ export async function untilListening(arrival: Arrival, upid: string): Promise<La
   }
 }
 
-/** Waits until the new node's task has ended, which is when the guest is there and runs as it did here. */
+/**
+ * Waits for the target node's task to finish. On success, the guest is on the target node in the same run
+ * state as before.
+ */
 export async function untilEnded(arrival: Arrival, upid: string): Promise<void> {
   for (;;) {
     const { status, exitstatus = '' } = await remoteTask(arrival, upid);

@@ -1,16 +1,19 @@
-/** Exact reads from a stream, with no more in memory than the chunk that came last. */
+/** Reads exact byte counts from a stream, buffering only the most recent chunk. */
 
 export class ByteReader {
   private readonly chunks: AsyncIterator<Buffer>;
   private chunk: Buffer = Buffer.alloc(0);
-  /** Bytes that have been read. */
+  /** Number of bytes read so far. */
   position = 0;
 
   constructor(source: AsyncIterable<Buffer>) {
     this.chunks = source[Symbol.asyncIterator]();
   }
 
-  /** Fills `target`; gives the number of bytes, which is smaller only when the stream has ended. */
+  /**
+   * Fills `target` and returns the number of bytes read, which is less than its length only at the end of the
+   * stream.
+   */
   async fill(target: Buffer): Promise<number> {
     let filled = 0;
     while (filled < target.length) {
@@ -23,13 +26,13 @@ export class ByteReader {
     return filled;
   }
 
-  /** The next `length` bytes, fewer at the end of the stream. */
+  /** Returns the next `length` bytes, or fewer at the end of the stream. */
   async read(length: number): Promise<Buffer> {
     const target = Buffer.allocUnsafe(length);
     return target.subarray(0, await this.fill(target));
   }
 
-  /** The next `length` bytes as they come, without a copy; fewer at the end of the stream. */
+  /** Yields the next `length` bytes in chunks without copying. Stops early at the end of the stream. */
   async *pieces(length: number): AsyncGenerator<Buffer> {
     for (let left = length; left > 0; ) {
       if (this.chunk.length === 0 && !(await this.next())) return;
@@ -41,7 +44,7 @@ export class ByteReader {
     }
   }
 
-  /** All that is left, chunk by chunk. */
+  /** Yields all remaining chunks. */
   async *rest(): AsyncGenerator<Buffer> {
     while (this.chunk.length > 0 || (await this.next())) {
       const { chunk } = this;

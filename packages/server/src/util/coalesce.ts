@@ -1,11 +1,11 @@
 /**
- * Work that many ask for at once and that takes a while, such as the list of a large storage: while one run is under way,
- * all who come share the next one. Nobody gets an answer that is older than the question.
+ * Coalesces concurrent calls to a slow operation, such as listing a large storage. All callers that arrive
+ * during a run share the next run, so no caller gets a result that predates its call.
  */
 export class SharedRuns<T> {
   private readonly runs = new Map<string, { current: Promise<unknown>; next?: Promise<T> }>();
 
-  /** `key` says what the work is about. */
+  /** Calls with the same `key` are coalesced. */
   run(key: string, work: () => Promise<T>): Promise<T> {
     const present = this.runs.get(key);
     if (!present) return this.begin(key, work);

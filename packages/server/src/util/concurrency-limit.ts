@@ -1,4 +1,7 @@
-/** Lets a few expensive actions run at a time, some wait, and refuses the rest. */
+/**
+ * Limits how many expensive actions run concurrently. Further actions are queued, or rejected if the queue is
+ * full.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
@@ -8,13 +11,12 @@ export class ConcurrencyLimit {
   private running = 0;
   private readonly waiting: (() => void)[] = [];
 
-  /** At most `width` at a time, at most `maxWaiting` in the queue. */
   constructor(width: number, maxWaiting: number) {
     this.width = width;
     this.maxWaiting = maxWaiting;
   }
 
-  /** Throws RyokanError 'unavailable' when the queue is full. */
+  /** Throws RyokanError 'unavailable' if the queue is full. */
   async run<T>(action: () => Promise<T>): Promise<T> {
     if (this.running >= this.width) {
       if (this.waiting.length >= this.maxWaiting) {
@@ -23,7 +25,7 @@ export class ConcurrencyLimit {
           msg('access.tooManyLogins')`too many simultaneous logins; try again in a moment`,
         );
       }
-      // An action that ends passes its place on, so `running` does not change.
+      // A finishing action hands its slot directly to the next waiter, so `running` does not change.
       await new Promise<void>((resolve) => this.waiting.push(resolve));
     } else this.running++;
     try {

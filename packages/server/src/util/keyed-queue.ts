@@ -1,11 +1,11 @@
-/**
- * Lets work on the same things wait for each other, in the order in which it was asked for.
- */
+/** Serializes work that shares a key, in FIFO order. */
 export class KeyedQueue {
-  /** The end of what was asked for last, by key. */
+  /** Promise of the most recently queued work for each key. */
   readonly #last = new Map<string, Promise<unknown>>();
 
-  /** Runs `work` at once, or when everything asked for before with one of these keys has ended, however it ended. */
+  /**
+   * Runs `work` once all earlier work with any of these keys has settled, or immediately if there is none.
+   */
   run<Result>(keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
     const before = keys.flatMap((key) => this.#last.get(key) ?? []);
     const result = before.length === 0 ? work() : Promise.allSettled(before).then(work);

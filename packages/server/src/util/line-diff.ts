@@ -1,10 +1,10 @@
-/** What differs between two texts, by lines: enough to show a change of a configuration document. */
+/** A minimal line diff for showing changes to config documents. */
 import { diffArrays } from 'diff';
 
-/** Texts that differ in more lines than this are compared as sets. */
+/** Inputs that differ in more lines than this are compared as sets of lines. */
 const maxEditLength = 500;
 
-/** Lines that only `before` has, each after `-`, and lines that only `after` has, each after `+`, in order of place. */
+/** Returns the removed lines prefixed with `-` and the added lines prefixed with `+`, in document order. */
 export function changedLines(before: string, after: string): string[] {
   const [old, now] = [linesOf(before), linesOf(after)];
   const parts = diffArrays(old, now, { maxEditLength });

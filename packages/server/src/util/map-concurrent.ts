@@ -1,6 +1,9 @@
-/** The same work for many things, a few of them at a time. */
+/** Runs an async function for each item, with bounded concurrency. */
 
-/** Calls `work` with 0 to `count` - 1. Rejects with the first failure once nothing is under way any more. */
+/**
+ * Calls `work` for each index from 0 to `count` - 1. After a failure, waits for the calls in progress and
+ * rejects with the first error.
+ */
 export async function inLanes(
   count: number,
   atOnce: number,

@@ -1,16 +1,16 @@
 /**
- * Reports of programs that one operation asks for several times: who allocates a volume wants to know the free space, the names in
- * use and the pool, and `lvs` tells all of it at once.
+ * Caches command output for the duration of one operation. For example, allocating a volume needs the free
+ * space, the names in use and the pool, and a single `lvs` call provides all three.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
 const looks = new AsyncLocalStorage<Map<string, Promise<string>>>();
 
-/** Within `work` each report is made once, until something is changed. */
+/** Runs `work` with a cache, so that each report is fetched only once until the cache is invalidated. */
 export const withOneLook = <T>(work: () => Promise<T>): Promise<T> =>
   looks.getStore() ? work() : looks.run(new Map(), work);
 
-/** The report that was made already, or a new one. */
+/** Returns the cached report for `key`, or calls `read` and caches its result. */
 export function lookUp(key: string, read: () => Promise<string>): Promise<string> {
   const known = looks.getStore();
   const found = known?.get(key) ?? read();
@@ -18,5 +18,5 @@ export function lookUp(key: string, read: () => Promise<string>): Promise<string
   return found;
 }
 
-/** What was seen may be different now. */
+/** Clears the current operation's cache. Call this after making a change. */
 export const forgetLooks = (): void => looks.getStore()?.clear();

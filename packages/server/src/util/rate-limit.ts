@@ -1,10 +1,10 @@
-/** Keeps a stream from being faster than it may. */
+/** Limits the throughput of a stream. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** How hard a backup reads the disks of a guest. */
+/** Limits on how fast a backup reads a guest's disks. */
 export interface ReadPace {
   readonly limit: RateLimit;
-  /** Parts of a disk that are read at the same time. */
+  /** Number of concurrent reads per disk. */
   readonly workers: number;
 }
 
@@ -12,10 +12,10 @@ export class RateLimit {
   private readonly begin = performance.now();
   private done = 0;
 
-  /** Bytes a second; undefined for no limit. */
+  /** `rate` is in bytes per second, or undefined for no limit. */
   constructor(readonly rate: number | undefined) {}
 
-  /** Resolves when so many bytes more may have gone through. */
+  /** Waits until the rate limit allows another `bytes` bytes. */
   async pass(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.rate === undefined) return;
     this.done += bytes;

@@ -1,15 +1,18 @@
-/** Reads a Unix socket into one large buffer: much data costs fewer calls, and no memory for each of its pieces. */
+/**
+ * Reads from a Unix socket into one large reused buffer, which reduces system calls and avoids an allocation
+ * per chunk.
+ */
 import { connect, type Socket } from 'node:net';
 
 const bufferSize = 1024 ** 2;
 
 export interface ChunkedSocket {
   readonly socket: Socket;
-  /** What comes in. The next chunk overwrites the one before. */
+  /** Incoming data. Each chunk is overwritten by the next. */
   readonly chunks: AsyncIterable<Buffer>;
 }
 
-/** Rejects when nobody listens. */
+/** Connects to the socket. Rejects if nothing is listening. */
 export async function connectInChunks(path: string): Promise<ChunkedSocket> {
   const buffer = Buffer.allocUnsafe(bufferSize);
   let waiting: PromiseWithResolvers | undefined;
@@ -31,7 +34,7 @@ export async function connectInChunks(path: string): Promise<ChunkedSocket> {
       callback(count) {
         arrived = buffer.subarray(0, count);
         settle();
-        // Nothing more until this has been used.
+        // Pause the socket until this chunk has been consumed.
         return false;
       },
     },

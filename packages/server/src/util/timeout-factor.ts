@@ -1,2 +1,2 @@
-/** Where everything is emulated, storages that are well take longer for their answers: a factor for time limits. */
+/** Multiplier for storage timeouts. Under full emulation even healthy storages respond slowly. */
 export const patience = Number(process.env.RYOKAN_STORAGE_PATIENCE ?? 1);

@@ -1,6 +1,7 @@
-/** A signal that is aborted together with `signal`, and after so many milliseconds at the latest. */
+/** Returns a signal that aborts when `signal` does or when the timeout expires. */
 export function withTimeLimit(signal: AbortSignal, milliseconds: number): AbortSignal {
-  // Not AbortSignal.any() with AbortSignal.timeout(): nothing holds the latter, and Node.js 20 drops it before its time.
+  // Avoid AbortSignal.any() with AbortSignal.timeout(). Nothing references the timeout signal, so Node.js 20
+  // garbage collects it before it fires.
   const limit = new AbortController();
   const timer = setTimeout(
     () => limit.abort(new DOMException('The time is up', 'TimeoutError')),

@@ -1,16 +1,19 @@
-/** The files of the audit log: `audit-<first seq>.jsonl` in a folder of their own. Reading them, newest record first. */
+/**
+ * Lists the audit log files, which are named `audit-<first seq>.jsonl` and have their own directory, and
+ * reads them from newest to oldest record.
+ */
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Bytes that are read at a time. */
+/** Number of bytes to read at a time. */
 const chunk = 64 * 1024;
 
 export const fileName = (first: number): string => `audit-${String(first).padStart(12, '0')}.jsonl`;
 
-/** The number of a file's first record. */
+/** Returns the sequence number of a file's first record. */
 export const firstRecord = (path: string): number => Number(/audit-(\d{12})\.jsonl$/.exec(path)?.[1] ?? 0);
 
-/** Paths in order, oldest first. */
+/** Returns the paths of the log files, oldest first. */
 export async function auditFiles(folder: string): Promise<string[]> {
   const names = await readdir(folder).catch(() => []);
   return names
@@ -19,7 +22,7 @@ export async function auditFiles(folder: string): Promise<string[]> {
     .map((name) => join(folder, name));
 }
 
-/** The lines of a file from its end to its beginning, without line ends. What follows the last line end is left out. */
+/** Yields the lines of a file in reverse order, without newlines. An incomplete last line is skipped. */
 export async function* linesBackwards(path: string): AsyncGenerator<string> {
   const file = await open(path, 'r');
   try {
@@ -41,7 +44,7 @@ export async function* linesBackwards(path: string): AsyncGenerator<string> {
         .toString('utf8')
         .split('\n');
       const last = lines.pop() ?? '';
-      // A chunk after the first one ends with a whole line.
+      // Only the first chunk read can end in an incomplete line. Every later chunk ends with a complete one.
       if (!isTail && last !== '') lines.push(last);
       isTail = false;
       yield* lines.reverse();

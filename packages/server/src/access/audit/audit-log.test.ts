@@ -140,7 +140,7 @@ it('goes on behind a line that a power cut broke off, and says so', async () => 
   truncateSync(pathOf(0), size + 10);
   log = await open();
   await log.flush();
-  // The note knows that there were five.
+  // The checkpoint shows that there were five records.
   expect((await verdict()).ok).toBe(false);
 });
 

@@ -1,11 +1,13 @@
 /**
- * The audit log of this node: records are numbered and chained when they come in, and appended to a file in the
- * background, many in one write. So a call never waits for the disk; a killed daemon loses what came in the last
- * moments before (usually nothing, as writes begin at once), and a power cut what came since the last fsync, which
- * follows within a second.
+ * The audit log of this node. Records are numbered and hash-chained when they are added, and are appended to
+ * a file in batches in the background, so a request never waits for the disk.
  *
- * The end of the chain is noted in the config store now and then: who cuts records off the end of a file is found out by
- * that, and in a cluster the note stands on the other nodes too.
+ * If the daemon is killed, it loses the records not yet written. There are usually none, because writes start
+ * immediately. A power failure loses the records since the last fsync, which follows each write within a
+ * second.
+ *
+ * The end of the chain is periodically saved as a checkpoint in the config store, which makes truncation
+ * detectable. In a cluster, the checkpoint is also stored on the other nodes.
  */
 import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,15 +30,20 @@ export interface AuditLogOptions {
   readonly store: ConfigStore;
   readonly node: string;
   readonly log: Logger;
-  /** Bytes after which a new file begins; default 8 MiB. */
+  /** File size in bytes after which a new file is started. Defaults to 8 MiB. */
   readonly maxFile?: number;
 }
 
-/** Files that are kept; the oldest goes. With 8 MiB each that is 512 MiB, some two million calls. */
+/**
+ * Maximum number of files to keep before the oldest is deleted. At 8 MiB each, that is 512 MiB or about two
+ * million requests.
+ */
 const maxFiles = 64;
-/** Records that wait for a disk that takes none; more are counted, not kept. */
+/**
+ * Maximum number of records to queue while the disk is not accepting writes. Further records are counted and
+ * dropped.
+ */
 const maxWaiting = 10_000;
-/** Milliseconds. */
 const syncWithin = 1000;
 const retryAfter = 5000;
 const noteEvery = 10 * 60_000;
@@ -47,7 +54,10 @@ export class AuditLog {
   private file: FileHandle | undefined;
   private size = 0;
   private end: ChainEnd = chainBegin;
-  /** Lines not yet in the file, and the chain's end before each file's first. */
+  /**
+   * Lines that have not been written yet. Each has the end of the chain before it, in case it starts a new
+   * file.
+   */
   private waiting: { readonly line: string; readonly before: ChainEnd }[] = [];
   private lost = 0;
   private work: Promise<void> | undefined;
@@ -60,7 +70,10 @@ export class AuditLog {
     this.maxFile = options.maxFile ?? 8 * 1024 * 1024;
   }
 
-  /** Opens the log where it ended. What a power cut left of a last line is cut off, and said so in the log itself. */
+  /**
+   * Opens the log and continues its chain. A partial last line from a power failure is truncated, and the
+   * truncation is recorded in the log.
+   */
   static async open(options: AuditLogOptions): Promise<AuditLog> {
     const log = new AuditLog(options);
     await ensureDir(options.folder, { mode: 0o700 });
@@ -86,7 +99,7 @@ export class AuditLog {
     this.work ??= this.write();
   }
 
-  /** Resolves when all that came in stands in the file, on disk. */
+  /** Resolves once all added records are written and synced to disk. */
   async flush(): Promise<void> {
     while (this.work) await this.work;
     await this.file?.datasync();
@@ -129,7 +142,7 @@ export class AuditLog {
       await this.file?.appendFile(bytes);
       this.size += bytes.length;
     } catch (error) {
-      // A disk that was full may have taken a part.
+      // Undo any partial write, which can happen when the disk is full.
       await this.file?.truncate(this.size).catch(() => {});
       throw error;
     }
@@ -183,7 +196,10 @@ export class AuditLog {
     });
   }
 
-  /** A log that ends before the note of its end was cut off: numbers go on behind what is missing, and the log says so. */
+  /**
+   * Detects a log that ends before its checkpoint, which means it was truncated. Numbering then continues
+   * after the missing records, and the gap is recorded in the log.
+   */
   private async compareWithNote(): Promise<void> {
     const noted = readChainNote(this.options.store, this.options.node);
     const { seq } = this.end;
@@ -215,13 +231,13 @@ export class AuditLog {
         });
       return;
     }
-    // The end cannot be read: the file stays as it is for an investigation, and a new chain begins.
+    // The end of the file is unreadable. Keep the file for investigation and start a new chain.
     await rename(path, `${path}.damaged`);
     this.options.log.error(
       { path: `${path}.damaged` },
       'the audit log is damaged at its end; a new chain begins',
     );
-    // Numbers go on well behind all that the file can have held.
+    // Continue with sequence numbers well beyond any that the damaged file could contain.
     this.end = { seq: Number(/(\d{12})/.exec(path)?.[1] ?? 0) - 1 + 1_000_000, hash: chainBegin.hash };
     this.add({
       ...ownEvent,
@@ -230,7 +246,7 @@ export class AuditLog {
     });
   }
 
-  /** Bytes that were cut off. */
+  /** Truncates a partial last line and returns the number of bytes removed. */
   private async cutTornLine(path: string): Promise<number> {
     const { size } = await stat(path);
     const file = await open(path, 'r+');
@@ -246,7 +262,7 @@ export class AuditLog {
   }
 }
 
-/** Where the chain ended when it was last noted. */
+/** Returns the end of the chain as of the last checkpoint. */
 export function readChainNote(store: ConfigStore, node: string): ChainEnd | undefined {
   try {
     const { seq, hash } = JSON.parse(store.get(chainNotePath(node))?.text ?? '') as Partial<ChainEnd>;
@@ -256,8 +272,8 @@ export function readChainNote(store: ConfigStore, node: string): ChainEnd | unde
   }
 }
 
-/** Marks the records by which the log says that others are missing. */
+/** Operation name of the records that report missing records. */
 export const gapOperation = 'audit.gap';
 
-/** What the log says of itself. */
+/** Common fields of the records that the log writes about itself. */
 const ownEvent = { user: '', from: 'local', method: 'LOG', path: '/cluster/audit' } as const;

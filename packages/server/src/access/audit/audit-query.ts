@@ -1,4 +1,4 @@
-/** Questions to the audit log: records by filter, and whether the chain is whole. */
+/** Queries the audit log by filter and verifies its hash chain. */
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
@@ -17,27 +17,27 @@ import {
 } from './audit-record.ts';
 
 export interface AuditFilter {
-  /** The whole name, or its beginning with `*` behind it. */
+  /** Exact user name, or a prefix followed by `*`. */
   readonly user?: string | undefined;
   readonly method?: string | undefined;
-  /** Part of the path. */
+  /** Substring of the path. */
   readonly path?: string | undefined;
   readonly from?: string | undefined;
   readonly result?: AuditResult | undefined;
-  /** Milliseconds since the epoch. */
+  /** Start of the time range in milliseconds since the epoch. `until` uses the same unit. */
   readonly since?: number | undefined;
   readonly until?: number | undefined;
-  /** Only records before this number: to go on where the last answer ended. */
+  /** Returns only records with a lower sequence number. Used to fetch the next page. */
   readonly before?: number | undefined;
   readonly limit: number;
 }
 
-/** Newest first. Reads only as far back as needed. */
+/** Returns the matching records, newest first. Reads only as far back as needed. */
 export async function queryAudit(folder: string, filter: AuditFilter): Promise<AuditRecord[]> {
   const found: AuditRecord[] = [];
   const { before } = filter;
   for (const path of (await auditFiles(folder)).reverse()) {
-    // A page far back does not read what came after it.
+    // Skip files that are entirely newer than the requested page.
     if (before !== undefined && firstRecord(path) >= before) continue;
     for await (const line of linesBackwards(path)) {
       if (!mayFit(line, filter)) continue;
@@ -52,7 +52,10 @@ export async function queryAudit(folder: string, filter: AuditFilter): Promise<A
   return found;
 }
 
-/** Most lines fit no filter: the text tells so without being parsed. `since` needs the time of every record. */
+/**
+ * Rejects most non-matching lines without parsing them. With `since`, every line has to be parsed to get its
+ * time.
+ */
 function mayFit(line: string, { path, result, since }: AuditFilter): boolean {
   if (since !== undefined) return true;
   return (
@@ -78,17 +81,20 @@ function fits(record: AuditRecord, filter: AuditFilter): boolean {
 export interface AuditVerdict {
   readonly ok: boolean;
   readonly records: number;
-  /** Number of the first record there is; more than 1 when old files have been removed. */
+  /** Sequence number of the oldest record. It is greater than 1 if old files have been removed. */
   readonly first: number;
   readonly last: number;
-  /** What was found, with file and record. */
+  /** Problems found, each with its file and record. */
   readonly problems: readonly Text[];
 }
 
-/** Problems that are told; a changed record is one, everything behind a cut would be thousands. */
+/**
+ * Maximum number of problems to report. A modified record causes one problem, but a cut could cause
+ * thousands.
+ */
 const maxProblems = 20;
 
-/** Reads all files and checks the chain, and the note of its end in the config store. */
+/** Reads all files and verifies the hash chain and its checkpoint in the config store. */
 export async function verifyAudit(folder: string, store: ConfigStore, node: string): Promise<AuditVerdict> {
   const problems: Text[] = [];
   const say = (problem: Text) => void (problems.length < maxProblems && problems.push(problem));

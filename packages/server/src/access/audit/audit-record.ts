@@ -1,52 +1,56 @@
 /**
- * Records of the audit log: one JSON object a line, each with a hash over the one before and itself, so that nothing in
- * between can be changed or taken out unseen.
+ * Audit records are stored as one JSON object per line. Each record has a hash over the previous hash and its
+ * own content, so that a modified or removed record can be detected:
  *
- *     hash = SHA-256(<hash of the record before> + <the record's JSON text without its hash>), hexadecimal
+ * `hash = hex(SHA-256(<previous hash> + <record's JSON without its hash>))`
  *
- * A file begins with a line of its own that says where its chain goes on: `{"file":"audit","first":<seq>,"prev":"<hash>"}`.
+ * Each file starts with a header line that links it to the chain:
+ * `{"file":"audit","first":<seq>,"prev":"<hash>"}`.
  */
 
 import { createHash } from 'node:crypto';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
-/** What is said of a call; time, number and hash are added by the log. */
+/** Describes an API call. The log adds the time, sequence number and hash. */
 export interface AuditEvent {
-  /** `user@realm`, `user@realm!token`, or as typed at a login; empty for nobody. */
+  /** `user@realm`, `user@realm!token`, or the name entered at a login. Empty if the caller is anonymous. */
   readonly user: string;
-  /** Address of the client; `local` for the command line of root. */
+  /** Client address, or `local` for root's command line. */
   readonly from: string;
   readonly agent?: string | undefined;
   readonly session?: string | undefined;
   readonly method: string;
-  /** Path below /api2/json, without the query. */
+  /** Path below /api2/json, without the query string. */
   readonly path: string;
-  /** Id of the operation; absent for paths that there are none of. */
+  /** ID of the API operation. Absent if the path matches no operation. */
   readonly operation?: string | undefined;
-  /** Parameters without those of the path; secrets are never in here. */
+  /** Request parameters, excluding path parameters and secrets. */
   readonly params?: Readonly<Record<string, unknown>> | undefined;
   readonly result: AuditResult;
-  /** Why it was refused or failed. */
+  /** Reason why the call was refused or failed. */
   readonly reason?: string | undefined;
-  /** The task that does the work; its own end is in the task index. */
+  /** ID of the task that the call started. The task's result is stored in the task index. */
   readonly upid?: string | undefined;
-  /** Refusals like this one that were not written, since there were too many. */
+  /** Number of similar refusals that were not logged because of rate limiting. */
   readonly skipped?: number | undefined;
 }
 
-/** `refused`: no login, or no right. `failed`: anything else that went wrong, wrong parameters too. */
+/**
+ * `refused` means that authentication or authorization failed. `failed` covers all other errors, including
+ * invalid parameters.
+ */
 export const auditResults = ['ok', 'refused', 'failed'] as const;
 export type AuditResult = (typeof auditResults)[number];
 
 export interface AuditRecord extends AuditEvent {
-  /** Counts all records of this node, from 1. */
+  /** Sequence number on this node, starting at 1. */
   readonly seq: number;
   /** Milliseconds since the epoch. */
   readonly time: number;
   readonly hash: string;
 }
 
-/** Where a chain stands. */
+/** Sequence number and hash of the last record in a chain. */
 export interface ChainEnd {
   readonly seq: number;
   readonly hash: string;
@@ -54,7 +58,7 @@ export interface ChainEnd {
 
 export const chainBegin: ChainEnd = { seq: 0, hash: '0'.repeat(64) };
 
-/** The line of an event, and the chain's new end. */
+/** Returns the log line for an event and the new end of the chain. */
 export function appendToChain(
   end: ChainEnd,
   event: AuditEvent,
@@ -69,7 +73,10 @@ export function appendToChain(
 export const fileHead = (end: ChainEnd): string =>
   `${JSON.stringify({ file: 'audit', first: end.seq + 1, prev: end.hash })}\n`;
 
-/** The end of the chain before a file; undefined when the line is no head. */
+/**
+ * Parses a file header and returns the end of the chain before that file. Returns undefined if the line is
+ * not a header.
+ */
 export function readFileHead(line: string): ChainEnd | undefined {
   const match = /^\{"file":"audit","first":(\d{1,15}),"prev":"([0-9a-f]{64})"\}$/.exec(line);
   return match ? { seq: Number(match[1]) - 1, hash: match[2] as string } : undefined;
@@ -77,7 +84,7 @@ export function readFileHead(line: string): ChainEnd | undefined {
 
 const hashPart = /,"hash":"([0-9a-f]{64})"\}$/;
 
-/** Undefined for a line that is no record. */
+/** Parses a record. Returns undefined if the line is not a valid record. */
 export function readRecord(line: string): AuditRecord | undefined {
   if (!hashPart.test(line)) return undefined;
   try {
@@ -90,7 +97,7 @@ export function readRecord(line: string): AuditRecord | undefined {
   }
 }
 
-/** What is wrong with a line that stands after `end`; undefined when it continues the chain. */
+/** Returns why a line does not continue the chain at `end`, or undefined if it does. */
 export function chainProblem(end: ChainEnd, line: string): Text | undefined {
   const record = readRecord(line);
   if (!record) return msg('access.auditNoRecord')`a line is not a record`;

@@ -1,8 +1,10 @@
-/** What keeps a user or an API token out, whatever rights they have. */
+/** Checks whether a user or API token is blocked from authenticating, regardless of its privileges. */
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { splitTokenId, type UserConfigView } from '../user-config.ts';
 
-/** Why the user or token may not come in at `now` (ms); undefined when nothing is in the way. */
+/**
+ * Returns the reason why the user or token cannot authenticate at time `now` (ms), or undefined if it can.
+ */
 export function obstacleOf(config: UserConfigView, id: string, now: number): Text | undefined {
   const token = splitTokenId(id);
   if (!token) return userObstacle(config, id, now);
@@ -19,5 +21,5 @@ function userObstacle(config: UserConfigView, id: string, now: number): Text | u
   return isPast(entry.expire, now) ? msg('access.userExpired')`user account expired` : undefined;
 }
 
-/** `expire` in seconds, 0 for never. */
+/** `expire` is in seconds, and 0 means never. */
 const isPast = (expire: number, now: number): boolean => expire > 0 && expire * 1000 <= now;

@@ -1,4 +1,4 @@
-/** API tokens: ids below a user, each with a secret that is shown once. */
+/** Manages API tokens. A token belongs to a user and has a secret that is shown only once. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -10,12 +10,14 @@ import { newSecret } from './token-secrets.ts';
 
 export interface TokenFields {
   readonly comment?: string | undefined;
-  /** Seconds since the epoch, 0 = never. */
+  /** Expiry time in seconds since the epoch, or 0 for never. */
   readonly expire?: number | undefined;
   readonly privsep?: boolean | undefined;
 }
 
-/** Makes a token and returns its secret. A token without `expire` ends with its user. */
+/**
+ * Creates a token and returns its secret. If `expire` is not set, the token inherits the user's expiry time.
+ */
 export async function createToken(
   store: ConfigStore,
   user: string,
@@ -38,7 +40,7 @@ export async function createToken(
   });
 }
 
-/** Changes a token; with `regenerate` it gets a new secret, which is returned, and the old one ends at once. */
+/** Updates a token. With `regenerate`, it returns a new secret and immediately invalidates the old one. */
 export async function changeToken(
   store: ConfigStore,
   user: string,
@@ -73,7 +75,7 @@ export async function removeToken(
   });
 }
 
-/** Throws RyokanError 'not-found'. */
+/** Returns the token. Throws RyokanError 'not-found' if it does not exist. */
 export function requireToken(config: UserConfigView, user: string, token: string): View<Token> {
   const found = config.users.get(user)?.tokens.get(token);
   if (!found) throw noToken(user, token);

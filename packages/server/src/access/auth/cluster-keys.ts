@@ -1,6 +1,7 @@
 /**
- * The keys of a cluster's tickets: documents that only root reads, so that a login is good on every node. They are those of the
- * node that created the cluster, whose users stay logged in. A node on its own uses its files (keys.ts).
+ * Cluster-wide ticket keys. They are stored in root-only documents so that a login is valid on every node.
+ * The cluster adopts the keys of the node that created it, so that node's users stay logged in. A standalone
+ * node uses its own key files (keys.ts).
  */
 import { createPrivateKey, generateKeyPairSync, randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -12,7 +13,7 @@ import { loadTicketKeys, type TicketKeys } from './keys.ts';
 export const signingKeyPath = 'priv/authkey.key';
 export const secretPath = 'priv/csrf.key';
 
-/** The keys that count now. */
+/** Returns the cluster's keys if this node is a member and the keys exist, otherwise the node's own keys. */
 export function currentKeys(store: Pick<ConfigStore, 'get'>, paths: DataPaths): TicketKeys {
   const signing = store.get(signingKeyPath)?.text;
   const secret = store.get(secretPath)?.text;
@@ -20,7 +21,10 @@ export function currentKeys(store: Pick<ConfigStore, 'get'>, paths: DataPaths): 
   return { signing: createPrivateKey(signing), secret: Buffer.from(secret, 'base64') };
 }
 
-/** Makes this node's keys those of its cluster when that has none, and forgets the cluster's when the node is on its own again. */
+/**
+ * Publishes this node's keys as the cluster keys if the cluster has none. Deletes the cluster keys if the
+ * node has become standalone again.
+ */
 export async function shareKeys(store: ConfigStore, paths: DataPaths): Promise<void> {
   const document = store.get(signingKeyPath);
   const isMember = readMembers(store) !== undefined;
@@ -35,7 +39,7 @@ export async function shareKeys(store: ConfigStore, paths: DataPaths): Promise<v
       [signingKeyPath, secretPath].map((path, index) => ({ path, text: texts[index] ?? null })),
     );
   } catch (error) {
-    // Another node was first, or there is no quorum: the next change of the members, or the next start, tries again.
+    // Another node won the race, or there is no quorum. The next membership change or daemon start retries.
     if (error instanceof ConflictError) return;
     if (error instanceof RyokanError && error.code === 'unavailable') return;
     throw error;
@@ -43,8 +47,8 @@ export async function shareKeys(store: ConfigStore, paths: DataPaths): Promise<v
 }
 
 /**
- * New keys for all nodes: one that has left the cluster knows the old ones, and could sign logins with them. Everybody has to log
- * in again.
+ * Replaces the keys on all nodes, which logs out every user. Needed because a node that has left the cluster
+ * still knows the old keys and could sign tickets with them.
  */
 export async function renewSharedKeys(store: ConfigStore): Promise<void> {
   const signing = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });

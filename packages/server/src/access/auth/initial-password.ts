@@ -1,4 +1,7 @@
-/** The password of admin@pve that the first start wrote into a file: valid until it is changed. */
+/**
+ * Tracks the initial password of admin@pve, which is written to a file on first start and is valid until it
+ * is changed.
+ */
 import { rm } from 'node:fs/promises';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { readTextIfPresent } from '../../host/files.ts';
@@ -8,10 +11,13 @@ import { adminUser } from '../initialize.ts';
 import { splitUserId } from '../realms/realm.ts';
 import { verifyPassword } from './password.ts';
 
-/** The last answer with what it was about: a check of a password is slow by intention. */
+/** Cached result of the last check, with its inputs. Password verification is deliberately slow. */
 let last: { readonly password: string; readonly hash: string; readonly same: boolean } | undefined;
 
-/** Whether admin@pve still has it. When not, the file goes: nobody should try what it says. */
+/**
+ * Returns whether admin@pve still has the initial password. If not, deletes the file so that users do not try
+ * the outdated password.
+ */
 export async function hasInitialPassword(store: ConfigStore, paths: DataPaths): Promise<boolean> {
   const password = readTextIfPresent(paths.initialPassword)?.trim();
   if (password === undefined) return false;

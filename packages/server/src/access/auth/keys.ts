@@ -1,4 +1,4 @@
-/** The keys behind tickets: files below DATA/pki that only root can read, made on first start. */
+/** Keys for signing tickets. They are created on first start and stored in root-only files under DATA/pki. */
 
 import { createPrivateKey, generateKeyPairSync, type KeyObject, randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -8,7 +8,9 @@ import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.
 import type { DataPaths } from '../../host/paths.ts';
 
 export interface TicketKeys {
-  /** Ed25519: signs login tickets, so that other processes and nodes can check them with the public half alone. */
+  /**
+   * Ed25519 key that signs login tickets. Other processes and nodes need only the public key to verify them.
+   */
   readonly signing: KeyObject;
   /** 32 bytes for the HMACs of CSRF tokens and console tickets. */
   readonly secret: Buffer;
@@ -17,7 +19,7 @@ export interface TicketKeys {
 const signingFile = (paths: DataPaths): string => join(paths.pki, 'ticket.key');
 const secretFile = (paths: DataPaths): string => join(paths.pki, 'csrf.key');
 
-/** Makes the key files that are missing. */
+/** Creates any missing key files. */
 export async function ensureTicketKeys(paths: DataPaths): Promise<void> {
   await ensureDir(paths.pki, { mode: 0o700 });
   const missing = (path: string) => readTextIfPresent(path) === undefined;
@@ -30,7 +32,10 @@ export async function ensureTicketKeys(paths: DataPaths): Promise<void> {
   }
 }
 
-/** Reads the key files. Throws RyokanError 'failed' when one is missing or damaged, with what to do. */
+/**
+ * Reads the key files. Throws RyokanError 'failed' with recovery instructions if a file is missing or
+ * corrupt.
+ */
 export function loadTicketKeys(paths: DataPaths): TicketKeys {
   return { signing: readSigning(signingFile(paths)), secret: readSecret(secretFile(paths)) };
 }

@@ -1,13 +1,13 @@
 /**
- * Slows down guessing: after some failed logins for one user from one address, that pair has to wait. Others are not
- * touched, so nobody can lock somebody else out. (Every failed login is also answered late, see the API kernel.)
+ * Rate-limits password guessing. After too many failed logins for one user from one address, that pair must
+ * wait. Other pairs are unaffected, so an attacker cannot lock a user out. The API kernel also delays the
+ * response to every failed login.
  */
 
-/** Failures within the window that are free. */
+/** Number of failures allowed per window before the pair is blocked. */
 const allowed = 10;
-/** Milliseconds. */
 const window = 5 * 60_000;
-/** Pairs that are remembered; beyond it the oldest are forgotten. */
+/** Maximum number of user/address pairs to track. The oldest pair is evicted first. */
 const maxPairs = 10_000;
 
 export class LoginLimit {
@@ -18,7 +18,7 @@ export class LoginLimit {
     this.clock = clock;
   }
 
-  /** Seconds until this pair may try again; 0 = now. */
+  /** Returns the number of seconds until this pair may try again, or 0 if it is not blocked. */
   wait(user: string, remote: string): number {
     const entry = this.failures.get(key(user, remote));
     if (!entry || entry.count < allowed) return 0;
@@ -33,7 +33,7 @@ export class LoginLimit {
       entry.count++;
       return;
     }
-    // A new window stands at the end of the map's order, the oldest at its start.
+    // Delete and reinsert the entry so that the map stays ordered from oldest to newest window.
     this.failures.delete(name);
     if (this.failures.size >= maxPairs) {
       const oldest = this.failures.keys().next();

@@ -1,15 +1,19 @@
 /**
- * Tells when a login may have ended, for whatever goes on after its call was answered (consoles, event streams): users, tokens
- * or sessions were changed, or an account expired, which changes no document.
+ * Notifies long-lived connections (consoles, event streams) when a login may have become invalid. That
+ * happens when users, tokens or sessions change, or when an account expires. Expiry changes no document, so
+ * it needs a timer.
  */
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
 import { readUserConfig, sessionsCfg, tokenCfg, userCfg } from '../access-documents.ts';
 
-/** A clock that was set is noticed after this at the latest. Milliseconds, as all times here. */
+/**
+ * Maximum timer delay, so that a change of the system clock is noticed within this time. All times in this
+ * file are in ms.
+ */
 const longestWait = 60_000;
 
-/** Returns what ends the watch. */
+/** Returns a function that stops the watch. */
 export function watchLogins(store: ConfigStore, check: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
   let checked = Date.now();
@@ -26,7 +30,7 @@ export function watchLogins(store: ConfigStore, check: () => void): () => void {
     timer = setTimeout(guarded('the watch on logins', look, arm), wait);
     timer.unref();
   };
-  // A moment later: who reads these documents keeps them, and hears of the change by a watch as well.
+  // Defer the check. Readers cache these documents, and their own watches must invalidate the caches first.
   const stops = [userCfg, tokenCfg, sessionsCfg].map((path) => store.watch(path, () => setImmediate(look)));
   arm();
   return () => {
@@ -35,7 +39,7 @@ export function watchLogins(store: ConfigStore, check: () => void): () => void {
   };
 }
 
-/** When users and tokens expire. */
+/** Returns the expiry times of all users and tokens. */
 const expiries = (store: ConfigStore): number[] =>
   [...readUserConfig(store).users.values()]
     .flatMap(({ expire, tokens }) => [expire, ...[...tokens.values()].map((token) => token.expire)])

@@ -2,14 +2,14 @@ import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { hashPassword, verifyPassword } from './password.ts';
 
-/** The host's crypt(3), asked directly: the other implementation of `$7$`. */
+/** Calls the host's crypt(3) directly, as an independent implementation of `$7$`. */
 function systemCrypt(password: string, setting: string): string {
   return execFileSync('/usr/bin/perl', ['-e', 'print crypt($ARGV[0], $ARGV[1])', password, setting], {
     encoding: 'utf8',
   });
 }
 
-// Real hashing costs are the point here; a busy machine takes seconds for them.
+// These tests deliberately use the real hashing cost, which can take seconds on a busy machine.
 describe('password hashes', { timeout: 60_000 }, () => {
   it('are what crypt(3) makes of the same setting', async () => {
     const hash = await hashPassword('Grüße aus 東京');

@@ -1,7 +1,7 @@
 /**
- * Password hashes of realm pve, in crypt(3) text form. New ones are scrypt (`$7$`), computed here; everything else that
- * the host's crypt(3) knows (`$5$` of Proxmox VE, `$6$`, `$y$`, `$2b$`) is verified by it.
- * Reasons in docs/decisions/0003-password-hashes.md.
+ * Password hashes for the pve realm, in crypt(3) format. New hashes use scrypt (`$7$`) and are computed in
+ * this module. All other formats (`$5$` from Proxmox VE, `$6$`, `$y$`, `$2b$`) are verified by the host's
+ * crypt(3). See docs/decisions/0003-password-hashes.md.
  */
 import { randomInt, scrypt, timingSafeEqual } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 
-/** crypt(3)'s own base 64: least significant bits first. */
+/** Alphabet of the crypt(3) base64 variant, which encodes the least significant bits first. */
 const alphabet = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 
 /**
@@ -18,22 +18,22 @@ const alphabet = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
  */
 const cost = { logN: 15, r: 8, p: 3 };
 
-/** Hashes that would take more than this are refused rather than computed. */
+/** Memory limit in bytes. Hashes that need more are rejected without being computed. */
 const maxMemory = 256 * 1024 * 1024;
 
 const saltLength = 22;
 
-/** Each check takes 32 MiB for a quarter of a second, so a flood of logins waits here. */
+/** Each check uses 32 MiB for about a quarter of a second, so a flood of logins must be queued. */
 const concurrency = new ConcurrencyLimit(2, 64);
 
-/** The hash of a new password, with a fresh salt. */
+/** Hashes a password with a new random salt. */
 export async function hashPassword(password: string): Promise<string> {
   const salt = Array.from({ length: saltLength }, () => alphabet[randomInt(64)]).join('');
   const setting = `$7$${alphabet[cost.logN]}${encodeNumber(cost.r)}${encodeNumber(cost.p)}${salt}`;
   return `${setting}$${await scryptText(setting, password)}`;
 }
 
-/** Does the password belong to the hash? A hash of no known form matches nothing. */
+/** Returns whether the password matches the hash. A hash in an unknown format never matches. */
 export async function verifyPassword(password: string, hash: string): Promise<boolean> {
   const end = hash.lastIndexOf('$');
   if (end <= 0 || password.includes('\0')) return false;
@@ -50,7 +50,10 @@ interface ScryptSetting {
   readonly salt: string;
 }
 
-/** `$7$`, one digit log2 N, five digits r, five digits p, then the salt as it stands. */
+/**
+ * Parses an scrypt setting: `$7$`, one digit for log2 N, five digits for r, five digits for p, then the
+ * literal salt.
+ */
 function readSetting(setting: string): ScryptSetting {
   const match = /^\$7\$([./0-9A-Za-z])([./0-9A-Za-z]{5})([./0-9A-Za-z]{5})([^$]*)$/.exec(setting);
   if (!match)
@@ -92,7 +95,7 @@ function decodeNumber(text: string): number {
   return [...text].reduce((sum, char, i) => sum + alphabet.indexOf(char) * 64 ** i, 0);
 }
 
-/** Three bytes to four digits, the first byte lowest. */
+/** Encodes each group of three bytes as four digits, little-endian. */
 function encodeBytes(bytes: Buffer): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 3) {
@@ -107,8 +110,8 @@ function encodeBytes(bytes: Buffer): string {
 }
 
 /**
- * The host's crypt(3), through perl (Debian's essential perl-base). Password and hash go by standard input; the length
- * in front keeps any byte of the password harmless.
+ * Calls the host's crypt(3) through perl (perl-base is an essential Debian package). The password and hash
+ * are passed on stdin with a length prefix, so the password may contain any byte.
  */
 async function systemCrypt(password: string, hash: string): Promise<string> {
   const script =

@@ -15,7 +15,7 @@ beforeEach(() => {
   tickets = new Tickets(keys, () => now);
 });
 
-/** The session stands in front of the signature, and is signed like the rest. */
+/** Corrupts the session ID, which precedes the signature and is covered by it. */
 function withOtherFirstByte(signature: string): string {
   const bytes = Buffer.from(signature, 'base64');
   bytes.writeUInt8(bytes.readUInt8(0) ^ 1);

@@ -1,12 +1,13 @@
 /**
- * Tickets: what a login gives out in place of a session kept by the server.
+ * Signed tickets, which are issued at login instead of keeping session state on the server.
  *
  *     login     PVE:<user@realm>:<seconds, 8 hex digits>::<session, generation, Ed25519 signature, base64>
  *     challenge PVE:!tfa!<JSON, percent-encoded>:<seconds, 8 hex digits>::<Ed25519 signature, base64>
  *     CSRF      <seconds, 8 hex digits>:<HMAC-SHA256, base64>
  *     console   PVEVNC:<seconds, 8 hex digits>::<12 random bytes and HMAC-SHA256, base64>
  *
- * Their outer form is what clients of the public API take apart (they split at colons); the signatures are ours.
+ * The colon-separated layout must stay compatible because API clients parse it. The signatures are specific
+ * to Ryokan.
  */
 import {
   createHmac,
@@ -19,26 +20,28 @@ import {
 } from 'node:crypto';
 import type { TicketKeys } from './keys.ts';
 
-/** Seconds. */
 export const ticketLife = 2 * 3600;
 const consoleLife = 30;
-/** How long the second step of a login may take. */
+/** Time allowed for the second step of a login. */
 const challengeLife = 300;
-/** How far another node's clock may be ahead, seconds. */
+/** How far another node's clock may be ahead of this node's. */
 const clockSkew = 300;
 
-/** Checked tickets that are remembered: a signature check costs 0.1 ms, a look-up nothing. */
+/**
+ * Size of the cache of verified tickets. Verifying a signature takes 0.1 ms, while a cache lookup is nearly
+ * free.
+ */
 const maxRemembered = 10_000;
 
-/** Milliseconds since the epoch. */
+/** Returns the current time in ms since the epoch. */
 export type Clock = () => number;
 
-/** What a login ticket says besides its time. */
+/** The content of a login ticket, excluding its timestamp. */
 export interface TicketContent {
   readonly user: string;
-  /** The session that it belongs to, 24 hex digits; renewed tickets keep it. No secret. */
+  /** Session ID (24 hex digits). It is preserved across renewals and is not secret. */
   readonly session: string;
-  /** How often all sessions of the user had been ended before, see sessions/. */
+  /** Number of times that all of the user's sessions had been ended before this login. See sessions/. */
   readonly generation: number;
 }
 
@@ -52,7 +55,7 @@ export class Tickets {
   private readonly secret: Buffer;
   private readonly clock: Clock;
   private readonly checked = new Map<string, CheckedTicket>();
-  /** Console tickets that were used, and when they would have ended anyway (seconds). */
+  /** Nonces of used console tickets, mapped to their expiry time in seconds. */
   private readonly used = new Map<string, number>();
 
   constructor(keys: TicketKeys, clock: Clock) {
@@ -71,7 +74,7 @@ export class Tickets {
     return `${plain}::${Buffer.concat([inner, signature]).toString('base64')}`;
   }
 
-  /** What a genuine ticket that has not run out says; undefined for anything else. */
+  /** Returns the content of a valid, unexpired login ticket, or undefined otherwise. */
   readLogin(ticket: string): TicketContent | undefined {
     const known = this.checked.get(ticket);
     if (known) {
@@ -86,13 +89,18 @@ export class Tickets {
     return read;
   }
 
-  /** The ticket that asks a user, whose password was right, for a second factor. `asked` is what clients read in it. */
+  /**
+   * Issues the ticket that requests a second factor after a correct password. Clients can read `payload` from
+   * the ticket.
+   */
   challenge(user: string, generation: number, asked: object): string {
     const plain = `PVE:!tfa!${encodeURIComponent(JSON.stringify(asked))}:${hex(this.now())}`;
     return `${plain}::${sign(null, challengeBytes(plain, user, generation), this.signing).toString('base64')}`;
   }
 
-  /** What was asked, when the ticket is genuine, fresh and was made for this user; undefined for anything else. */
+  /**
+   * Returns the payload if the ticket is valid, unexpired and issued for this user, or undefined otherwise.
+   */
   readChallenge(ticket: string, user: string, generation: number): unknown {
     const match = /^(PVE:!tfa!([^:\s]+):([0-9A-F]{8}))::([A-Za-z0-9+/]{86}==)$/.exec(ticket);
     if (!match) return undefined;
@@ -123,7 +131,10 @@ export class Tickets {
     return `PVEVNC:${time}::${Buffer.concat([nonce, seal]).toString('base64')}`;
   }
 
-  /** Is it a ticket for exactly this console, fresh and not used yet? `consume` uses it up. */
+  /**
+   * Returns whether the ticket is valid for exactly this console, unexpired and unused. Marks it as used if
+   * `consume` is set.
+   */
   consoleFits(ticket: string, user: string, path: string, port: number, consume: boolean): boolean {
     const match = /^PVEVNC:([0-9A-F]{8})::([A-Za-z0-9+/]+=*)$/.exec(ticket);
     if (!match) return false;
@@ -142,7 +153,7 @@ export class Tickets {
     const match = /^(PVE:([^\s:/]+):([0-9A-F]{8}))::([A-Za-z0-9+/]{107}=)$/.exec(ticket);
     if (!match) return undefined;
     const [, plain, user, time, text] = match as unknown as [string, string, string, string, string];
-    // A token's id, user@realm!token, is no user: no ticket is made for one.
+    // Reject token IDs (user@realm!token). Tickets are only issued to users.
     if (!user.includes('@') || user.slice(user.lastIndexOf('@')).includes('!')) return undefined;
     const bytes = Buffer.from(text, 'base64');
     const inner = bytes.subarray(0, sessionLength + 4);
@@ -162,7 +173,7 @@ export class Tickets {
   }
 
   private forgetOldest(): void {
-    // Maps keep the order of insertion: the first key is the oldest.
+    // Maps preserve insertion order, so the first key is the oldest.
     for (const oldest of this.checked.keys()) {
       this.checked.delete(oldest);
       return;
@@ -176,7 +187,8 @@ export class Tickets {
   }
 
   private hmac(parts: readonly string[]): Buffer {
-    // No part can hold a NUL (they come from checked ids and numbers), so the parts cannot run into each other.
+    // NUL is an unambiguous separator because the parts are validated IDs and numbers, which cannot contain
+    // it.
     return createHmac('sha256', this.secret).update(parts.join('\0')).digest();
   }
 
@@ -188,7 +200,7 @@ export class Tickets {
 const nonceLength = 12;
 const sessionLength = 12;
 
-/** User ids hold no NUL, so the parts cannot run into each other. */
+/** NUL is an unambiguous separator because user IDs cannot contain it. */
 const challengeBytes = (plain: string, user: string, generation: number): Buffer =>
   Buffer.from(`${plain}\0${user}\0${generation}`);
 

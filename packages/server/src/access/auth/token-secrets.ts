@@ -1,14 +1,15 @@
 /**
- * `priv/token.cfg`: the secrets of API tokens, `<user@realm>!<id> <secret>` a line.
+ * `priv/token.cfg` stores the secrets of API tokens, one `<user@realm>!<id> <secret>` per line.
  *
- * A secret is a random UUID (122 random bits), so one round of SHA-256 is as good at rest as a slow password hash, and
- * quick enough to stand before every request. Written is `sha256:<hex>`; a plain UUID as Proxmox VE writes it is
- * accepted and becomes a hash with the next change. See docs/decisions/0003-password-hashes.md.
+ * A secret is a random UUID (122 random bits), so a single SHA-256 protects it as well as a slow password
+ * hash would, and is fast enough to run on every request. Secrets are written as `sha256:<hex>`. Plain UUIDs,
+ * as Proxmox VE writes them, are accepted and are hashed on the next write. See
+ * docs/decisions/0003-password-hashes.md.
  */
 import { createHash, randomUUID, timingSafeEqual } from 'node:crypto';
 import { splitTokenId } from '../user-config.ts';
 
-/** Full token id to the SHA-256 of its secret. */
+/** Maps each full token ID to the SHA-256 of its secret. */
 export type TokenSecrets = Map<string, Buffer>;
 
 const prefix = 'sha256:';
@@ -21,7 +22,7 @@ export function parseTokenSecrets(text: string): TokenSecrets {
     const [, id, value] = match as unknown as [string, string, string];
     const hash = /^sha256:([0-9a-f]{64})$/.exec(value)?.[1];
     if (hash) secrets.set(id, Buffer.from(hash, 'hex'));
-    // A damaged hash must not become the hash of itself, which would make its text a password.
+    // Do not treat a malformed hash as a plain secret. Its text would then be accepted as the secret.
     else if (!value.startsWith(prefix)) secrets.set(id, digest(value));
   }
   return secrets;
@@ -32,7 +33,10 @@ export function formatTokenSecrets(secrets: TokenSecrets): string {
   return lines.map(([id, hash]) => `${id} ${prefix}${hash.toString('hex')}\n`).join('');
 }
 
-/** Gives a token a new secret and returns it: the only time that it is seen. */
+/**
+ * Generates a new secret for a token and returns it. Only its hash is stored, so it cannot be retrieved
+ * later.
+ */
 export function newSecret(secrets: TokenSecrets, tokenId: string): string {
   const secret = randomUUID();
   secrets.set(tokenId, digest(secret));
@@ -47,7 +51,7 @@ export interface GivenToken {
   readonly secret: string;
 }
 
-/** Reads `user@realm!id=secret`, or a blank in the place of `=`. */
+/** Parses `user@realm!id=secret`. A space is accepted instead of `=`. */
 export function readApiToken(text: string): GivenToken | undefined {
   const match = /^([^\s=]{1,256})[= ](\S{1,256})$/.exec(text.trim());
   if (!match) return undefined;

@@ -1,13 +1,16 @@
-/** Files of certificates and keys that settings of realms name. */
+/** Reads the certificate and key files that realm settings refer to. */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
-/** Debian's bundle of all authorities that the folder holds. */
+/** Debian's bundle of all CA certificates in the directory. */
 const bundle = 'ca-certificates.crt';
 
-/** The authorities in a file or folder of the node. Throws RyokanError 'failed' when there is none. */
+/**
+ * Reads the CA certificates from a file or directory on this node. Throws RyokanError 'failed' if there are
+ * none.
+ */
 export async function certificateAuthorities(realm: string, capath: string): Promise<string[]> {
   const path = capath.replace(/(?<!\/)\/+$/, '') || '/';
   const info = await stat(path).catch((error: unknown) => {
@@ -25,7 +28,10 @@ export async function certificateAuthorities(realm: string, capath: string): Pro
   return Promise.all(files.map((name) => readSetting(realm, join(path, name), 'capath')));
 }
 
-/** A file in PEM format that a setting names. Throws RyokanError 'failed', which does not show what is in it. */
+/**
+ * Reads the PEM file that a realm setting refers to. Throws RyokanError 'failed' on error, without revealing
+ * the file's contents.
+ */
 export async function readSetting(realm: string, path: string, setting: string): Promise<string> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     throw unreadable(realm, setting, path, error);

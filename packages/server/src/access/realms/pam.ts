@@ -1,8 +1,8 @@
 /**
- * Realm pam: the accounts of the host, through its PAM stack. Debian's `pamtester` speaks to PAM, so that everything an
- * administrator put into that stack counts (locked and expired accounts, LDAP, second factors are refused as they
- * need more than a password). Service `ryokan`: /etc/pam.d/ryokan when there is one, else PAM itself takes `other`,
- * which on Debian is the common stack. Passwords go by standard input, never on a command line.
+ * The pam realm authenticates host accounts through Debian's `pamtester`, so the host's whole PAM stack
+ * applies, including locked and expired accounts and LDAP. Second factors fail because they need more than a
+ * password. The service name is `ryokan`. If /etc/pam.d/ryokan does not exist, PAM falls back to `other`,
+ * which on Debian is the common stack. Passwords are passed on stdin, never on the command line.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,43 +11,54 @@ import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import type { Verdict } from './realm.ts';
 
 const service = 'ryokan';
-/** A refusal takes some 2 s (pam_unix's own delay); longer than this is a stack that hangs. Milliseconds. */
+/**
+ * A failed login takes about 2 s because of pam_unix's delay. Exceeding this timeout means that the PAM stack
+ * is hanging.
+ */
 const timeout = 15_000;
-/** Processes at a time; the rest waits. */
+/** Limits concurrent pamtester processes. Further logins are queued. */
 const concurrency = new ConcurrencyLimit(8, 64);
 
-/** What useradd of Debian accepts, no longer than Linux allows; nothing that a program could take for an option. */
+/**
+ * Names that Debian's useradd accepts, within the Linux length limit. They cannot be mistaken for a
+ * command-line option.
+ */
 const accountName = /^[A-Za-z_][A-Za-z0-9_.-]{0,31}$/;
 
-/** Longest answer that libpam reads from a prompt. */
+/** Maximum length of a prompt response that libpam reads. */
 const maxPassword = 511;
 
-/** One line for the prompt: what has line ends, NULs or more than libpam reads is never a password of an account. */
+/**
+ * Returns whether the password fits on one prompt line. A password with newlines or NULs, or one longer than
+ * libpam reads, can never be valid.
+ */
 const isPlain = (password: string): boolean =>
   password !== '' && !/[\n\r\0]/.test(password) && Buffer.byteLength(password) <= maxPassword;
 
 /**
- * Is this the account's password, and may the account be used (not locked, expired, or due for a new password)?
- * Throws RyokanError 'failed' when PAM cannot be asked.
+ * Checks that the password is correct and that the account is usable (not locked, expired or due for a
+ * password change). Throws RyokanError 'failed' if PAM cannot be queried.
  */
 export async function checkPamPassword(name: string, password: string, remote: string): Promise<Verdict> {
   if (!accountName.test(name)) return { ok: false, refusal: 'no name of a host account' };
   if (!isPlain(password)) return { ok: false, refusal: 'no possible password of a host account' };
-  // PAM modules log and judge by the client's address; only what an address consists of is passed on.
+  // PAM modules use the client address for logging and access decisions. Strip characters that cannot occur
+  // in an address.
   const rhost = remote.replace(/[^\w.:-]/g, '');
   const args = [...(rhost ? ['-I', `rhost=${rhost}`] : []), service, name, 'authenticate', 'acct_mgmt'];
   try {
     await concurrency.run(() => run('/usr/bin/pamtester', args, { input: `${password}\n`, timeout }));
     return { ok: true };
   } catch (error) {
-    // pamtester says "no" with 1; everything else is no answer to the question.
+    // pamtester exits with 1 if authentication fails. Any other failure means that the check could not be
+    // run.
     if (error instanceof ExecError && error.code === 1)
       return { ok: false, refusal: refusalIn(error.stderr) };
     throw noAnswer(error);
   }
 }
 
-/** The reason in `Password: pamtester: Authentication failure`. */
+/** Extracts the reason from output such as `Password: pamtester: Authentication failure`. */
 function refusalIn(stderr: string): string {
   return /pamtester: (.+)/.exec(stderr)?.[1]?.trim() ?? 'refused by PAM';
 }
@@ -67,7 +78,7 @@ function noAnswer(cause: unknown): unknown {
   );
 }
 
-/** Gives an account of the host a new password. Throws RyokanError. */
+/** Sets the password of a host account. Throws RyokanError on failure. */
 export async function setPamPassword(name: string, password: string): Promise<void> {
   if (!accountName.test(name))
     throw new RyokanError(

@@ -1,4 +1,4 @@
-/** Realm pve: users whose password hashes stand in `priv/shadow.cfg` of the config store. */
+/** The pve realm, whose password hashes are stored in `priv/shadow.cfg` in the config store. */
 import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess, readShadow } from '../access-documents.ts';
 import { hashPassword, verifyPassword } from '../auth/password.ts';

@@ -1,7 +1,7 @@
 /**
- * `domains.cfg`: which realms there are, in the section format of Proxmox VE (`<type>: <realm>`, then indented
- * `<key> <value>` lines). The realms pam and pve always exist, also without this document. Secrets stand apart, one
- * document each: `priv/realm/<realm>.pw` the password of bind_dn, `priv/realm/<realm>.key` the client key.
+ * `domains.cfg` defines the realms in the Proxmox VE section format (`<type>: <realm>`, followed by indented
+ * `<key> <value>` lines). The pam and pve realms always exist, even without this document. Secrets are stored
+ * separately: the bind_dn password in `priv/realm/<realm>.pw` and the client key in `priv/realm/<realm>.key`.
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
@@ -24,9 +24,9 @@ export const domainsCfg = 'domains.cfg';
 
 export interface RealmConfig {
   readonly realm: string;
-  /** pam, pve, ldap, ad, openid */
+  /** One of pam, pve, ldap, ad or openid. */
   readonly type: string;
-  /** The lines below the head, in their order. */
+  /** The section's key-value lines, in file order. */
   readonly options: ReadonlyMap<string, string>;
 }
 
@@ -36,7 +36,10 @@ const builtin: readonly RealmConfig[] = [
 ];
 const isBuiltin = (realm: string): boolean => builtin.some((one) => one.realm === realm);
 
-/** All realms by their `order`; among equals pam and pve first, then the others by name. */
+/**
+ * Returns all realms sorted by `order`. Within the same order, pam and pve come first, followed by the others
+ * by name.
+ */
 export function realms(store: ConfigStore): RealmConfig[] {
   return readRealms(parseSections(store.get(domainsCfg)?.text ?? ''));
 }
@@ -45,22 +48,23 @@ export function findRealm(store: ConfigStore, realm: string): RealmConfig | unde
   return realms(store).find((one) => one.realm === realm);
 }
 
-/** Like findRealm, but throws RyokanError 'not-found'. */
+/** Like `findRealm`, but throws RyokanError 'not-found' if the realm does not exist. */
 export function requireRealm(store: ConfigStore, realm: string): RealmConfig {
   const found = findRealm(store, realm);
   if (!found) throw unknownRealm(realm);
   return found;
 }
 
-/** SHA-1 of the document, by which clients notice a change of somebody else. */
+/** Returns the document's SHA-1 digest, which clients use to detect concurrent changes. */
 export const realmsDigest = (store: ConfigStore): string => sectionsDigest(store, domainsCfg);
 
-/** Settings by name as parameters give them; secrets are not among them. */
+/** Realm settings as received in API parameters, excluding secrets. */
 export type RealmValues = Readonly<Record<string, string | number | boolean | undefined>>;
 
 /**
- * A line of our own in a realm whose addresses come from somebody who may not send the node everywhere. Every later
- * connection keeps to it, as the name service may answer otherwise by then.
+ * Ryokan-specific key that is set when a realm's addresses were entered by a user with restricted network
+ * reach. The restriction is enforced on every later connection, because DNS may resolve the name differently
+ * by then.
  */
 const reachKey = 'url-reach';
 
@@ -69,17 +73,20 @@ export function realmReach({ options }: RealmConfig): Reach {
   return reach === 'network' || reach === 'public' ? reach : 'any';
 }
 
-/** What says where the node connects to. */
+/** Settings that determine where the node connects. */
 const addressKeys: readonly string[] = ['server1', 'server2', 'port', 'mode', 'secure', 'issuer-url'];
 
-/** The realm as it is to be, with the reach of `reach` if its addresses are others than before. */
+/** Returns `next`, with `reach` recorded in it if any address setting differs from `before`. */
 function withReach(next: Section, before: Section | undefined, reach: Reach): Section {
   const differs = (key: string) => sectionValue(next, key) !== (before && sectionValue(before, key));
   if (!addressKeys.some(differs)) return next;
   return withValues(next, { [reachKey]: reach === 'any' ? undefined : [reach] });
 }
 
-/** Throws RyokanError 'exists', ParameterError for settings that the type does not have or lacks. */
+/**
+ * Throws RyokanError 'exists' if the realm exists, or ParameterError if a setting is missing or invalid for
+ * the type.
+ */
 export async function createRealm(
   store: ConfigStore,
   realm: string,
@@ -96,7 +103,7 @@ export async function createRealm(
       )`domain '${isBuiltin(realm) ? realm : type}' already exists: there is one realm of type pam and one of type pve`,
     );
   }
-  // Users and groups may be left from a realm of that name.
+  // Users and groups of a deleted realm with the same name may still exist.
   demandManageRealm(readUserConfig(store), author, realm);
   const section = newSection(realm, type, values, reach);
   await changeSections(store, domainsCfg, { author }, (sections) => {
@@ -107,17 +114,20 @@ export async function createRealm(
   });
 }
 
-/** Settings that do not decide who can log in. */
+/** Settings that affect only the display, not who can log in. */
 const shownOnly: readonly string[] = ['comment', 'default', 'order'];
 
 export interface RealmChange {
   readonly values: RealmValues;
   readonly remove: readonly string[];
-  /** Where the author may send the node; default everywhere. */
+  /** Addresses that the author may make the node connect to. Defaults to 'any'. */
   readonly reach?: Reach;
 }
 
-/** Throws RyokanError 'not-found' or, with an old digest, 'conflict'; ParameterError as createRealm. */
+/**
+ * Throws RyokanError 'not-found' for an unknown realm, 'conflict' for a stale digest, or ParameterError like
+ * `createRealm`.
+ */
 export async function changeRealm(
   store: ConfigStore,
   realm: string,
@@ -136,7 +146,10 @@ export async function changeRealm(
   await changeSections(store, domainsCfg, { author, digest: change.digest }, edit);
 }
 
-/** Removes a realm with its secrets. Throws RyokanError 'not-found', or 'state' for pam and pve. */
+/**
+ * Removes a realm and its secrets. Throws RyokanError 'not-found' for an unknown realm, or 'state' for pam
+ * and pve.
+ */
 export async function removeRealm(store: ConfigStore, realm: string, author: string): Promise<void> {
   if (isBuiltin(realm)) {
     throw new RyokanError(
@@ -159,12 +172,12 @@ export type SecretField = (typeof secretFields)[number];
 const secretPath = (realm: string, field: SecretField): string =>
   `priv/realm/${realm}.${field === 'password' ? 'pw' : 'key'}`;
 
-/** A realm's secret; also one that stands in domains.cfg, as other products write it there. */
+/** Returns a realm's secret. Falls back to the value in domains.cfg, where other products store it. */
 export function realmSecret(store: ConfigStore, realm: string, field: SecretField): string | undefined {
   return store.get(secretPath(realm, field))?.text ?? findRealm(store, realm)?.options.get(field);
 }
 
-/** Sets a secret, or removes it with undefined. */
+/** Sets a secret, or removes it if `value` is undefined. */
 export async function setRealmSecret(
   store: ConfigStore,
   realm: string,
@@ -176,7 +189,7 @@ export async function setRealmSecret(
   await store.commit([], [{ path: secretPath(realm, field), text: value ?? null }], { author });
 }
 
-/** The settings of a realm that does not exist (yet), for a test of them. */
+/** Builds a realm config without saving it, so that the settings can be tested. */
 export function draftRealm(
   realm: string,
   type: string,
@@ -186,7 +199,9 @@ export function draftRealm(
   return configOf(newSection(realm, type, values, reach));
 }
 
-/** A realm as changeRealm would leave it, for a test of its settings. */
+/**
+ * Returns the config that `changeRealm` would produce, without saving it, so that the settings can be tested.
+ */
 export function draftChange({ realm, type, options }: RealmConfig, change: RealmChange): RealmConfig {
   return configOf(changedSection({ type, id: realm, lines: [...options] }, change));
 }
@@ -215,14 +230,14 @@ function withSettings(section: Section, values: RealmValues, remove: readonly st
   return withValues(section, lines);
 }
 
-/** Throws ParameterError: one text for each setting that does not belong to the type, or is missing. */
+/** Throws ParameterError with one message for each setting that is missing or invalid for the realm type. */
 function checkShape(section: Section): void {
   const type = section.type ?? '';
   if (!isRealmType(type)) return;
   const { fields, required } = realmShapes[type];
   const errors: Record<string, AnyText> = {};
   const names = new Set(section.lines.map(([key]) => key));
-  // Keys that nobody here knows come from elsewhere and are kept.
+  // Unknown keys were written by other software and are preserved.
   const foreign = [...names].filter((key) => isKnown(key) && !fields.includes(key as RealmField));
   for (const key of foreign)
     errors[key] = msg('access.foreignRealmSetting')`realms of type ${type} do not have this setting`;
@@ -235,7 +250,7 @@ function checkShape(section: Section): void {
   if (Object.keys(errors).length > 0) throw new ParameterError(errors);
 }
 
-/** Throws ParameterError for names of settings that no realm has. */
+/** Throws ParameterError if a name is not a setting of any realm type. */
 function refuseUnknown(remove: readonly string[]): void {
   const unknown = remove.find((key) => !isKnown(key));
   if (unknown)
@@ -247,13 +262,13 @@ function refuseUnknown(remove: readonly string[]): void {
 const isKnown = (key: string): boolean =>
   Object.values(realmShapes).some(({ fields }) => fields.includes(key as RealmField));
 
-/** At most one realm is preselected. */
+/** If `values` makes this realm the default, clears the default flag on all other realms. */
 function preselect(sections: readonly Section[], realm: string, values: RealmValues): readonly Section[] {
   if (values.default !== true) return sections;
   return sections.map((one) => (one.id === realm ? one : withValues(one, { default: undefined })));
 }
 
-/** The sections with those of pam and pve, which need not stand in the document. */
+/** Adds the pam and pve sections if the document omits them. */
 function withBuiltin(sections: readonly Section[]): readonly Section[] {
   const missing = builtin.filter(({ realm }) => !sections.some(({ id }) => id === realm));
   return [

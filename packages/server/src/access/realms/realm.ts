@@ -1,4 +1,4 @@
-/** Realms: where a user's password is checked. */
+/** Dispatches password checks and changes to the driver for the user's realm. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -7,12 +7,17 @@ import { checkPamPassword, setPamPassword } from './pam.ts';
 import { checkPvePassword, setPvePassword } from './pve.ts';
 import { findRealm, type RealmConfig } from './realm-config.ts';
 
-/** The answer to "is this the password?". `refusal` says why not, for the log; the caller is told less. */
+/**
+ * Result of a password check. `refusal` is the detailed reason, which is logged but not sent to the client.
+ */
 export type Verdict = { readonly ok: true } | { readonly ok: false; readonly refusal: string };
 
-/** What a kind of realm can do. Names are without the realm (`root` of root@pam). */
+/** Operations of a realm type. User names exclude the realm (`root` for root@pam). */
 export interface RealmDriver {
-  /** Not ok: wrong password, unknown user, locked account. Throws when the check itself cannot be made. */
+  /**
+   * Returns a refusal for a wrong password, unknown user or locked account. Throws if the check cannot be
+   * performed.
+   */
   check(
     store: ConfigStore,
     config: RealmConfig,
@@ -20,13 +25,13 @@ export interface RealmDriver {
     password: string,
     remote: string,
   ): Promise<Verdict>;
-  /** Throws RyokanError. */
+  /** Throws RyokanError on failure. */
   setPassword(store: ConfigStore, name: string, password: string, author: string): Promise<void>;
 }
 
 const directory: RealmDriver = {
   async check(store, config, name, password) {
-    // Loaded with the first login: nodes without a directory, and workers, do without it.
+    // Imported on first use so that workers and nodes without a directory realm never load it.
     const { checkStoredDirectory } = await import('./directory/login.ts');
     return checkStoredDirectory(store, config, name, password);
   },
@@ -65,7 +70,7 @@ const drivers: Readonly<Record<string, RealmDriver>> = {
   },
 };
 
-/** The driver for a type of realm. Throws RyokanError 'unsupported' when there is none. */
+/** Returns the driver for a realm type. Throws RyokanError 'unsupported' if there is none. */
 export function realmDriver(type: string): RealmDriver {
   const driver = Object.hasOwn(drivers, type) ? drivers[type] : undefined;
   if (!driver)
@@ -76,15 +81,15 @@ export function realmDriver(type: string): RealmDriver {
   return driver;
 }
 
-/** `root` and `pam` of `root@pam`. The realm follows the last `@`. */
+/** Splits a user ID such as `root@pam` into name and realm at the last `@`. */
 export function splitUserId(user: string): { name: string; realm: string } {
   const at = user.lastIndexOf('@');
   return { name: user.slice(0, at), realm: user.slice(at + 1) };
 }
 
 /**
- * The user id as user.cfg has it: where a directory does not tell names apart by case, the one user whose name differs by
- * nothing else. What is known as it stands, or not at all, stays as it is.
+ * Returns the user ID as it is spelled in user.cfg. For a case-insensitive realm, finds the single user whose
+ * ID differs only in case. Returns `user` unchanged if it matches exactly or there is no unique match.
  */
 export function knownSpelling(store: ConfigStore, config: UserConfigView, user: string): string {
   if (config.users.has(user)) return user;

@@ -1,12 +1,13 @@
 /**
- * Public keys of security keys. Authenticators give them as COSE (RFC 9052, RFC 8230 for RSA); `priv/tfa.cfg` has them in the
- * shape of Proxmox VE, with bytes as base64url text since version 9 and as lists of numbers before:
+ * Converts the public keys of security keys between two formats. Authenticators provide them as COSE (RFC
+ * 9052, and RFC 8230 for RSA). `priv/tfa.cfg` uses the Proxmox VE format, which stores bytes as base64url
+ * since version 9 and as arrays of numbers in earlier versions:
  *
  *     { "type_": "ES256",  "key": { "EC_EC2": { "curve": "SECP256R1", "x": "…", "y": "…" } } }
  *     { "type_": "EDDSA",  "key": { "EC_OKP": { "curve": "ED25519", "x": "…" } } }
  *     { "type_": "RS256",  "key": { "RSA":    { "n": "…", "e": [1, 0, 1] } } }
  *
- * Keys of other kinds stand there as `{ "cose": "<base64url>" }`.
+ * Other key types are stored as `{ "cose": "<base64url>" }`.
  */
 import { isoCBOR } from '@simplewebauthn/server/helpers';
 import { storedBytes } from './tfa-config.ts';
@@ -35,7 +36,7 @@ const curves: Readonly<Record<string, number>> = {
   ED448: 7,
 };
 
-/** COSE labels of key type, algorithm and, by key type, of its fields. */
+/** COSE labels for the key type and algorithm. `kinds` lists the field labels of each key type. */
 const label = { kty: 1, alg: 3 } as const;
 const kinds: Readonly<
   Record<string, { readonly kty: number; readonly fields: Readonly<Record<string, number>> }>
@@ -65,7 +66,7 @@ function storedField(name: string, value: unknown): unknown {
   return name === 'e' ? [...value] : Buffer.from(value).toString('base64url');
 }
 
-/** Throws an Error for a key in no known shape. */
+/** Converts a stored key to COSE. Throws if its format is unknown. */
 export function coseKey(stored: unknown): Bytes {
   const { cose, type_: type, key } = (stored ?? {}) as { cose?: unknown; type_?: unknown; key?: Fields };
   if (typeof cose === 'string') return Uint8Array.from(Buffer.from(cose, 'base64url'));

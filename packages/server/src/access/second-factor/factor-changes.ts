@@ -1,4 +1,4 @@
-/** Adding, changing and removing second factors. Who may do so is the caller's to check. */
+/** Adds, changes and removes second factors. The caller must check permissions. */
 import { randomUUID } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -22,11 +22,11 @@ import {
 import { readTotpUri, stepOfCode } from './totp.ts';
 import { type RelyingParty, registeredKey, registrationOptions } from './webauthn.ts';
 
-/** What user.cfg says of a user whose factors stand in priv/tfa.cfg. */
+/** Value of a user's `keys` field in user.cfg when the factors are stored in priv/tfa.cfg. */
 export const keysElsewhere = 'x';
-/** More factors of one user than anybody has. */
+/** Maximum number of factors per user, well above normal use. */
 const maxFactors = 32;
-/** How long a key that is being added may take to answer (ms). */
+/** Time allowed for completing a security key registration. */
 const registrationLife = 5 * 60_000;
 const maxRegistrations = 1000;
 
@@ -38,7 +38,7 @@ interface Registration {
 }
 
 export class FactorChanges {
-  /** Keys that are being added, by challenge. */
+  /** Pending security key registrations, keyed by challenge. */
   private readonly registrations = new Map<string, Registration>();
 
   constructor(
@@ -46,7 +46,10 @@ export class FactorChanges {
     private readonly clock: Clock,
   ) {}
 
-  /** `code`: a present code of the key, so that nobody locks himself out with a key that was not stored. */
+  /**
+   * Adds a TOTP key. Requires a currently valid `code`, so that users cannot lock themselves out with a key
+   * that their app did not save.
+   */
   async addTotp(
     user: string,
     uri: string,
@@ -59,11 +62,11 @@ export class FactorChanges {
       throw new ParameterError({
         value: msg('access.totpCodeWrong')`the code does not match the key; check the clocks of both devices`,
       });
-    // The code that proved the key is used up with it.
+    // Record the time step so that the confirmation code cannot be reused.
     return this.add(user, 'totp', description, { totp: uri, 'last-count': step }, author);
   }
 
-  /** Replaces no keys: who has some removes them first. */
+  /** Creates recovery keys. Existing keys are never replaced and must be removed first. */
   async addRecovery(user: string, author: string): Promise<string[]> {
     const { keys, recovery } = makeRecoveryKeys(this.now());
     await this.edit(user, author, (factors) => {
@@ -79,7 +82,7 @@ export class FactorChanges {
     return keys;
   }
 
-  /** Begins to add a security key: what the browser is to be given, as JSON. */
+  /** Starts registering a security key. Returns the options for the browser as JSON. */
   async beginKey(party: RelyingParty, user: string, description: string): Promise<string> {
     const factors = factorsOf(readTfaConfig(this.store), user);
     const options = await registrationOptions(party, user, factors);
@@ -98,7 +101,7 @@ export class FactorChanges {
     return JSON.stringify(options);
   }
 
-  /** Adds the key that answered; gives the id of the factor. */
+  /** Completes a security key registration and returns the ID of the new factor. */
   async finishKey(user: string, challenge: string, answer: string, author: string): Promise<string> {
     const registration = this.registrations.get(challenge);
     this.registrations.delete(challenge);
@@ -143,12 +146,12 @@ export class FactorChanges {
         1,
       );
       if (list.length === 0) delete factors[kind];
-      // The lock was on codes of keys that are gone.
+      // The TOTP lock is obsolete once the last TOTP key is removed.
       if (kind === 'totp' && !factors.totp) delete factors['totp-locked'];
     });
   }
 
-  /** True when there was something to unlock. */
+  /** Returns true if the user's factors were locked. */
   unlock(user: string, author: string): Promise<boolean> {
     return editAccess(this.store, author, ({ before, config, tfa }) => {
       requireUser(config, user);
@@ -181,7 +184,7 @@ export class FactorChanges {
     return id;
   }
 
-  /** Edits the factors of a user and keeps what user.cfg says of them in step. */
+  /** Edits a user's factors and keeps the `keys` field in user.cfg in sync. */
   private edit(user: string, author: string, change: (factors: UserFactors) => void): Promise<void> {
     return editAccess(this.store, author, ({ before, config, tfa }: AccessState) => {
       const entry = requireUser(config, user);
@@ -206,7 +209,7 @@ export class FactorChanges {
 const entriesOf = (factors: UserFactors): FactorEntry<unknown>[] =>
   listedKinds.flatMap((kind) => (factors[kind] ?? []) as FactorEntry<unknown>[]);
 
-/** Throws RyokanError 'not-found'. */
+/** Returns the factor, or throws RyokanError 'not-found'. */
 export function requireFactor(factors: UserFactors | undefined, user: string, id: string): FactorInfo {
   const found = listFactors(factors).find((one) => one.id === id);
   if (!found) throw noSuchFactor(user, id);

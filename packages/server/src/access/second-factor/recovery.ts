@@ -1,10 +1,13 @@
-/** Recovery keys: ten, each good for one login. Only keyed hashes are kept: each key has 64 random bits. */
+/** Each user gets ten single-use recovery keys of 64 random bits each. Only their HMACs are stored. */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { RecoveryKeys } from './tfa-config.ts';
 
 const keyCount = 10;
 
-/** `keys` are shown once; `recovery` is kept. `now`: seconds since the epoch. */
+/**
+ * Returns the plaintext `keys`, which are shown once, and the `recovery` record to store. `now` is in seconds
+ * since the epoch.
+ */
 export function makeRecoveryKeys(now: number): { keys: string[]; recovery: RecoveryKeys } {
   const secret = randomBytes(8).toString('hex');
   const keys = Array.from(
@@ -14,7 +17,7 @@ export function makeRecoveryKeys(now: number): { keys: string[]; recovery: Recov
   return { keys, recovery: { secret, entries: keys.map((key) => hashOf(secret, key)), created: now } };
 }
 
-/** Uses a key up. False when it is none of them. */
+/** Consumes a recovery key. Returns false if it does not match any unused key. */
 export function useRecoveryKey(recovery: RecoveryKeys, key: string): boolean {
   const wanted = Buffer.from(hashOf(recovery.secret, key.trim().toLowerCase()));
   const at = recovery.entries.findIndex((entry) => {
@@ -26,7 +29,7 @@ export function useRecoveryKey(recovery: RecoveryKeys, key: string): boolean {
   return true;
 }
 
-/** Numbers of the keys that are left. */
+/** Returns the indexes of the unused keys. */
 export function remainingKeys(recovery: RecoveryKeys): number[] {
   return recovery.entries.flatMap((entry, index) => (entry === null ? [] : [index]));
 }

@@ -19,7 +19,7 @@ import { ensureTicketKeys } from '../auth/keys.ts';
 import { changeUser, removeUser, setPassword } from '../users.ts';
 import { totpLimit } from './second-factors.ts';
 
-/** scrypt at its lowest cost. */
+/** Test password. Its hash uses the lowest scrypt cost. */
 const password = 'a cheap password';
 const cheapHash = '$7$46..../....testsalt$b.9KAbruQKYGHWdBEgTB8pmDwURRsdmXwe8xhZwurdC';
 const uri = new TOTP({ issuer: 'Ryokan', label: 'ann@pve' }).toString();
@@ -92,7 +92,7 @@ describe('TOTP', () => {
       refusedFor(/used already/),
     );
     await secondStep(`totp:${codeAt(now + 30_000)}`);
-    // A later code was used, so an earlier one is none any more.
+    // Once a later code has been used, earlier codes are invalid.
     await expect(secondStep(`totp:${codeAt(now)}`)).rejects.toMatchObject(refusedFor(/used already/));
     now += 10 * 60_000;
     await expect(secondStep(`totp:${codeAt(now - 90_000)}`)).rejects.toMatchObject(refusedFor(/wrong code/));
@@ -183,7 +183,7 @@ describe('the document', () => {
     expect(after.webauthn).toEqual({ rp: 'x' });
     expect(after.users[user].yubico).toEqual(yubico);
     await access.factors.remove(user, 't', user);
-    // The other kind cannot be answered here, and must not be passed over either.
+    // The remaining yubico factor is unsupported, but it must still block a password-only login.
     await expect(secondStep('yubico:whatever')).rejects.toMatchObject(refusedFor(/not supported/));
   });
 

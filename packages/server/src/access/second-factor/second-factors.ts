@@ -1,6 +1,7 @@
 /**
- * The second step of a login: what to ask a user for whose password was right, and whether the answer is good.
- * Limits count here by user alone: only a client that knows the password gets here, so others cannot lock a user out.
+ * The second step of a login. Issues a challenge to a user whose password was correct and verifies the
+ * response. Failures are counted per user, not per address. Only a client that knows the password gets this
+ * far, so other clients cannot lock the user out.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -14,12 +15,12 @@ import { factorsOf, isEnabled, type UserFactors } from './tfa-config.ts';
 import { lastCountOf, readTotpUri, stepOfCode, uriOf } from './totp.ts';
 import { answeringKey, keyQuestion, relyingParty } from './webauthn.ts';
 
-/** What clients read in the ticket that asks for a second factor. */
+/** The challenge that clients read from the ticket when a second factor is required. */
 export interface Question {
-  /** Makes each question another one. */
+  /** Unique ID of this challenge. */
   readonly id: string;
   readonly totp?: true;
-  /** Numbers of the recovery keys that are left; absent when the user never had any. */
+  /** Indexes of the unused recovery keys. Absent if the user has no recovery keys configured. */
   readonly recovery?: readonly number[];
   readonly webauthn?: NonNullable<ReturnType<typeof keyQuestion>>;
 }
@@ -28,12 +29,15 @@ export type FactorVerdict =
   | { readonly ok: true; readonly factor: 'totp' | 'webauthn' | 'recovery' }
   | { readonly ok: false; readonly refusal: string };
 
-/** Wrong codes in a row after which TOTP is locked. */
+/** Number of consecutive wrong codes after which TOTP is locked. */
 export const totpLimit = 8;
-/** Wrong answers of any kind in a row after which all is locked for `lockTime` seconds. */
+/** Number of consecutive failures of any kind after which second factors are locked for `lockSeconds`. */
 const anyLimit = 100;
 const lockTime = 3600;
-/** Users whose failures are remembered; who has guessed at more accounts knows more passwords than that. */
+/**
+ * Maximum number of users whose failures are tracked. An attacker would need this many valid passwords to
+ * overflow the map.
+ */
 const maxCounted = 10_000;
 
 interface Failures {
@@ -43,7 +47,10 @@ interface Failures {
 
 export class SecondFactors {
   private readonly failures = new Map<string, Failures>();
-  /** Questions that were answered well, and when they would have ended anyway (seconds). */
+  /**
+   * IDs of successfully answered challenges, mapped to the time (in seconds) after which they can be
+   * forgotten.
+   */
   private readonly answered = new Map<string, number>();
 
   constructor(
@@ -51,7 +58,10 @@ export class SecondFactors {
     private readonly clock: Clock,
   ) {}
 
-  /** What the user has to answer; undefined when the password is enough. `host`: see relyingParty. */
+  /**
+   * Returns the challenge for the user, or undefined if the password is sufficient. See `relyingParty` for
+   * `host`.
+   */
   ask(user: string, host: string | undefined): Question | undefined {
     const factors = factorsOf(readTfaConfig(this.store), user);
     if (!factors || !isAskedFor(factors)) return undefined;
@@ -65,7 +75,10 @@ export class SecondFactors {
     };
   }
 
-  /** Judges `<kind>:<answer>`. A good answer is used up: neither it nor its question is good for another login. */
+  /**
+   * Verifies a response of the form `<kind>:<answer>`. On success, neither the response nor its challenge can
+   * be used for another login.
+   */
   async judge(
     user: string,
     answer: string,
@@ -96,7 +109,8 @@ export class SecondFactors {
 
   private async totp({ user, value, factors }: Answer): Promise<FactorVerdict> {
     if (factors['totp-locked']) return refuse('TOTP is locked after too many wrong codes');
-    // In one transaction with the check, so that of two logins with one code only one succeeds.
+    // Check the code and mark it as used in one transaction, so that only one of two concurrent logins with
+    // the same code succeeds.
     const refusal = await editAccess(this.store, user, ({ tfa }) => {
       for (const one of (factorsOf(tfa, user)?.totp ?? []).filter(isEnabled)) {
         const uri = uriOf(one.entry);
@@ -153,7 +167,7 @@ export class SecondFactors {
   private markAnswered(id: string): void {
     const now = this.now();
     for (const [other, end] of this.answered) if (end < now) this.answered.delete(other);
-    // Longer than any question can be answered.
+    // Keep the ID for longer than any challenge is valid.
     this.answered.set(id, now + lockTime);
   }
 
@@ -170,13 +184,16 @@ interface Answer {
   readonly host: string | undefined;
 }
 
-/** Factors that were all switched off ask for nothing; keys of an unsupported kind do, and only others can answer. */
+/**
+ * Returns whether the user must provide a second factor. Disabled factors do not count. Factors of an
+ * unsupported kind do count, although the user must then log in with another kind.
+ */
 function isAskedFor(factors: UserFactors): boolean {
   const listed = [factors.totp, factors.webauthn, factors.u2f, factors.yubico].flatMap((list) => list ?? []);
   return factors.recovery !== undefined || listed.some(isEnabled);
 }
 
-/** True when there was a lock. */
+/** Clears all locks. Returns true if any was set. */
 export function unlock(factors: UserFactors): boolean {
   const was = factors['totp-locked'] === true || factors['tfa-locked-until'] !== undefined;
   delete factors['totp-locked'];
@@ -186,7 +203,7 @@ export function unlock(factors: UserFactors): boolean {
 
 const refuse = (refusal: string): FactorVerdict => ({ ok: false, refusal });
 
-/** Reads what a ticket that asked for a second factor holds. Throws 'unauthenticated' when it is no such thing. */
+/** Validates the challenge taken from a second-factor ticket. Throws 'unauthenticated' if it is malformed. */
 export function asQuestion(value: unknown): Question {
   if (typeof value === 'object' && value !== null && typeof (value as Question).id === 'string')
     return value as Question;

@@ -1,14 +1,16 @@
 /**
- * `priv/tfa.cfg`: second factors, as JSON in the shape of Proxmox VE:
+ * `priv/tfa.cfg` stores second factors as JSON in the Proxmox VE format:
  *
  *     { "users": { "<user@realm>": {
- *         "totp":     [{ "id", "description", "created", "enable"?, "entry": "otpauth://…" | { "totp", "last-count" } }],
- *         "webauthn": [{ "id", "description", "created", "enable"?, "entry": { "cred_id", "cred", "counter" } }],
- *         "recovery": { "secret", "entries": ["<HMAC-SHA256, hex>" | null, …], "created" },
- *         "totp-locked"?: true, "tfa-locked-until"?: <seconds since the epoch> } } }
+ *       "totp": [{ "id", "description", "created", "enable"?, "entry": "otpauth://…" | { "totp", "last-count"
+ * } }],
+ *       "webauthn": [{ "id", "description", "created", "enable"?, "entry": { "cred_id", "cred", "counter" }
+ * }],
+ *       "recovery": { "secret", "entries": ["<HMAC-SHA256, hex>" | null, …], "created" },
+ *       "totp-locked"?: true, "tfa-locked-until"?: <seconds since the epoch> } } }
  *
- * `enable` is written only when it is false. What is not known here (u2f and yubico factors, settings of them) is kept as
- * it stands.
+ * `enable` is written only if it is false. Unsupported content (u2f and yubico factors and their settings) is
+ * preserved unchanged.
  */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -19,25 +21,25 @@ export interface FactorEntry<T> {
   description: string;
   /** Seconds since the epoch. */
   readonly created: number;
-  /** Absent: true. */
+  /** Defaults to true. */
   enable?: boolean;
   entry: T;
 }
 
-/** The key as otpauth URI; with the time step of the code that was used last, once one was. */
+/** A TOTP key as an otpauth URI. After first use, it also records the time step of the last accepted code. */
 export type TotpSecret = string | { readonly totp: string; readonly 'last-count': number };
 
 export interface WebauthnKey {
-  /** See credentialId. */
+  /** See `credentialId`. */
   readonly cred_id: string | readonly number[];
-  /** The public key: see cose-key.ts. */
+  /** The public key. See cose-key.ts for the format. */
   readonly cred: unknown;
   readonly counter: number;
 }
 
 export interface RecoveryKeys {
   readonly secret: string;
-  /** A used key leaves null. */
+  /** Hashes of the keys. A used key is replaced with null. */
   entries: (string | null)[];
   readonly created: number;
 }
@@ -46,10 +48,13 @@ export interface UserFactors {
   totp?: FactorEntry<TotpSecret>[];
   webauthn?: FactorEntry<WebauthnKey>[];
   recovery?: RecoveryKeys;
-  /** Kinds that are not supported here; they are listed and can be removed. */
+  /** Unsupported factor kinds, which can only be listed and removed. */
   u2f?: FactorEntry<unknown>[];
   yubico?: FactorEntry<unknown>[];
-  /** Too many wrong codes: TOTP is of no use until a recovery key was, or an administrator unlocks it. */
+  /**
+   * Set after too many wrong codes. TOTP stays locked until a recovery key is used or an administrator
+   * unlocks it.
+   */
   'totp-locked'?: boolean;
   'tfa-locked-until'?: number;
 }
@@ -58,21 +63,21 @@ export interface TfaConfig {
   readonly users: Record<string, UserFactors>;
 }
 
-/** Bytes as base64 of either alphabet, or as a list of numbers; undefined for anything else. */
+/** Decodes base64, base64url or an array of numbers. Returns undefined for any other value. */
 export function storedBytes(value: unknown): Uint8Array<ArrayBuffer> | undefined {
-  // Node.js reads both alphabets, with and without padding.
+  // Node.js accepts both base64 alphabets, with or without padding.
   if (typeof value === 'string') return Uint8Array.from(Buffer.from(value, 'base64url'));
   return Array.isArray(value) ? Uint8Array.from(value as number[]) : undefined;
 }
 
-/** The id of a security key as browsers write it: base64url without padding. */
+/** Returns a security key's ID in the encoding that browsers use, base64url without padding. */
 export const credentialId = ({ cred_id: id }: WebauthnKey): string =>
   Buffer.from(storedBytes(id) ?? []).toString('base64url');
 
-/** Kinds whose factors stand in lists. */
+/** Factor kinds that are stored as lists. */
 export const listedKinds = ['totp', 'webauthn', 'u2f', 'yubico'] as const;
 
-/** Throws RyokanError 'failed' when it is no such document. */
+/** Throws RyokanError 'failed' if the text is not a JSON object. */
 export function parseTfaConfig(text: string): TfaConfig {
   if (text.trim() === '') return { users: {} };
   try {
@@ -95,19 +100,19 @@ export function formatTfaConfig(config: TfaConfig): string {
   return isEmpty ? '' : `${JSON.stringify(config)}\n`;
 }
 
-/** The factors of a user; undefined when there are none. */
+/** Returns a user's factors, or undefined if there are none. */
 export function factorsOf(config: TfaConfig, user: string): UserFactors | undefined {
   return Object.hasOwn(config.users, user) ? config.users[user] : undefined;
 }
 
-/** What the API tells about one factor. */
+/** A factor as the API reports it. */
 export interface FactorInfo {
   readonly id: string;
   readonly type: (typeof listedKinds)[number] | 'recovery';
   readonly description: string;
   readonly created: number;
   readonly enable: boolean;
-  /** Recovery keys that were not used yet. */
+  /** Number of unused recovery keys. */
   readonly left?: number;
 }
 

@@ -4,12 +4,14 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { TOTP, URI } from 'otpauth';
 import type { TotpSecret } from './tfa-config.ts';
 
-/** Steps before and after the present one whose codes are taken: clocks differ, and people type slowly. */
+/**
+ * Number of time steps accepted before and after the current one, to allow for clock skew and typing time.
+ */
 const window = 1;
-/** Bytes. RFC 4226 wants 16 and advises 20; some programs make 10. */
+/** RFC 4226 requires 16 bytes and recommends 20, but some apps generate only 10. */
 const minSecret = 10;
 
-/** Throws ParameterError when it is no usable otpauth URI. */
+/** Parses an otpauth URI. Throws ParameterError if it is invalid or unsupported. */
 export function readTotpUri(uri: string): TOTP {
   const refuse = (reason: Text): never => {
     throw new ParameterError({ totp: msg('access.invalidTotp')`invalid TOTP key: ${reason}` });
@@ -36,8 +38,8 @@ export const lastCountOf = (secret: TotpSecret): number =>
   typeof secret === 'string' ? Number.NEGATIVE_INFINITY : secret['last-count'];
 
 /**
- * The time step of a code; undefined when it is none of this key at `now` (milliseconds since the epoch). The caller
- * refuses steps up to the last one used: a code must not work twice.
+ * Returns the time step of a code, or undefined if the code is not valid at `now` (ms since the epoch). To
+ * prevent replay, the caller must reject steps up to and including the last one used.
  */
 export function stepOfCode(totp: TOTP, code: string, now: number): number | undefined {
   if (!/^\d{6,8}$/.test(code)) return undefined;

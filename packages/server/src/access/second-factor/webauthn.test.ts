@@ -1,4 +1,4 @@
-/** Security keys that were added in Proxmox VE, answering as real ones do. */
+/** Tests security keys registered in Proxmox VE, using responses signed like those of real authenticators. */
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { isoCBOR } from '@simplewebauthn/server/helpers';
 import { describe, expect, it } from 'vitest';
@@ -9,7 +9,7 @@ import { answeringKey } from './webauthn.ts';
 const origin = 'https://pve.example:8006';
 const party = { name: 'pve', id: 'pve.example', isOrigin: (given: string) => given === origin };
 
-/** What a browser sends when the key has signed the challenge. */
+/** Builds the response that a browser sends after the key has signed the challenge. */
 function answer(id: string, privateKey: KeyObject, challenge: string, hash: string | null): string {
   const clientData = Buffer.from(JSON.stringify({ type: 'webauthn.get', challenge, origin }));
   const sha256 = (data: string | Buffer) => createHash('sha256').update(data).digest();

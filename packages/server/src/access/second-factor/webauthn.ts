@@ -1,8 +1,9 @@
 /**
- * Security keys by WebAuthn. The library is loaded when the first key is met: most logins need none.
+ * WebAuthn security keys. The library is loaded on first use because most logins do not need it.
  *
- * The domain that keys are bound to may come from the `Host` of the request: a page elsewhere cannot use that to get
- * anywhere, as browsers sign for the domain of the page they show, with keys made for that domain only.
+ * The domain that keys are bound to may be taken from the request's `Host` header. A malicious site cannot
+ * exploit this, because browsers sign for the domain of the displayed page and use only keys created for that
+ * domain.
  */
 import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -21,25 +22,28 @@ import {
   type WebauthnKey,
 } from './tfa-config.ts';
 
-/** Where the Web UI stands, from the point of view of keys and browsers. */
+/** The identity of the Web UI as seen by browsers and security keys. */
 export interface RelyingParty {
   readonly name: string;
   readonly id: string;
-  /** Is this the address of the Web UI? */
+  /** Returns whether the origin belongs to the Web UI. */
   readonly isOrigin: (origin: string) => boolean;
 }
 
-/** Milliseconds that browsers wait for the key. */
+/** How long browsers wait for the security key. */
 const timeout = 60_000;
 
-/** `host`: the request's header, `name:port`. Undefined when keys cannot be used at this address. */
+/**
+ * Returns the relying party for the request's `Host` header (`name:port`), or undefined if security keys
+ * cannot be used at that address.
+ */
 export function relyingParty(store: ConfigStore, host: string | undefined): RelyingParty | undefined {
   const options = parsePropertyString(webauthnFields, datacenterOption(store, 'webauthn') ?? '');
   const origin = options.origin ?? (host === undefined || host === '' ? undefined : `https://${host}`);
   if (origin === undefined || !URL.canParse(origin)) return undefined;
   const url = new URL(origin);
   const id = options.id ?? url.hostname;
-  // Browsers take no addresses for domains.
+  // Browsers do not accept an IP address as relying party ID.
   if (isIP(id.replace(/^\[|\]$/g, '')) !== 0) return undefined;
   const isOrigin = (given: string) => {
     if (given === url.origin) return true;
@@ -53,7 +57,7 @@ export function relyingParty(store: ConfigStore, host: string | undefined): Rely
   return { name: options.rp ?? 'Ryokan', id, isOrigin };
 }
 
-/** Like relyingParty; throws RyokanError 'unsupported' with what to do. */
+/** Like `relyingParty`, but throws RyokanError 'unsupported' with a suggested fix. */
 export function requireRelyingParty(store: ConfigStore, host: string | undefined): RelyingParty {
   const party = relyingParty(store, host);
   if (party) return party;
@@ -65,13 +69,13 @@ export function requireRelyingParty(store: ConfigStore, host: string | undefined
   );
 }
 
-/** What a browser needs to make a key ready, for navigator.credentials.create. */
+/** Returns the options that the browser passes to navigator.credentials.create to register a key. */
 export async function registrationOptions(
   party: RelyingParty,
   user: string,
   factors: UserFactors | undefined,
 ) {
-  // The library is large: it is loaded with the first security key.
+  // The library is large, so it is imported on first use.
   const { generateRegistrationOptions } = await import('@simplewebauthn/server');
   const publicKey = await generateRegistrationOptions({
     rpName: party.name,
@@ -80,13 +84,16 @@ export async function registrationOptions(
     userID: Uint8Array.from(Buffer.from(user)),
     timeout,
     excludeCredentials: (factors?.webauthn ?? []).map(({ entry }) => ({ id: credentialId(entry) })),
-    // A second factor: the password has been asked for already, so the key need not ask for a PIN.
+    // The key is only a second factor after the password, so it does not need to ask for a PIN.
     authenticatorSelection: { residentKey: 'discouraged', userVerification: 'discouraged' },
   });
   return { publicKey };
 }
 
-/** Checks what the browser made of the options with this challenge. Throws ParameterError when it does not fit. */
+/**
+ * Verifies the browser's registration response for this challenge and returns the key to store. Throws
+ * ParameterError if verification fails.
+ */
 export async function registeredKey(
   party: RelyingParty,
   challenge: string,
@@ -114,7 +121,10 @@ export async function registeredKey(
   }
 }
 
-/** What a browser needs to ask for one of the user's keys, for navigator.credentials.get. */
+/**
+ * Returns the options that the browser passes to navigator.credentials.get, or undefined if the user has no
+ * enabled key.
+ */
 export function keyQuestion(party: RelyingParty, factors: UserFactors) {
   const keys = (factors.webauthn ?? []).filter(isEnabled);
   if (keys.length === 0) return undefined;
@@ -129,7 +139,10 @@ export function keyQuestion(party: RelyingParty, factors: UserFactors) {
   };
 }
 
-/** The key that gave this answer, and its new counter; undefined when it is no answer to the challenge. */
+/**
+ * Verifies an authentication response. Returns the key that signed it and its new counter, or undefined if
+ * verification fails.
+ */
 export async function answeringKey(
   party: RelyingParty,
   factors: UserFactors,
@@ -158,7 +171,7 @@ export async function answeringKey(
   }
 }
 
-/** Clients of the public API leave out what the library wants to see besides. */
+/** Parses a browser response and fills in the fields that the library requires but API clients omit. */
 function readResponse<T>(text: string, parameter: string): T {
   try {
     const value = JSON.parse(text) as { id?: unknown; response?: { clientDataJSON?: unknown } } | null;
@@ -174,7 +187,10 @@ function readResponse<T>(text: string, parameter: string): T {
   }
 }
 
-/** The origin that the browser names, when it is ours; else one that never fits. */
+/**
+ * Returns the origin for the library to expect. This is the origin reported by the browser if it belongs to
+ * the Web UI, and otherwise `https://<party.id>`.
+ */
 function originOf(party: RelyingParty, clientData: string): string {
   const { origin } = JSON.parse(Buffer.from(clientData, 'base64url').toString('utf8')) as {
     origin?: unknown;

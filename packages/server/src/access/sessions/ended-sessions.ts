@@ -1,11 +1,12 @@
 /**
- * `priv/sessions.cfg`: which sessions have ended before their tickets ran out, as JSON. Tickets are checked by their
- * signature, on every node of a cluster, so only the ends must be known everywhere:
+ * `priv/sessions.cfg` records the sessions that were ended before their tickets expired. Every node validates
+ * tickets by signature, so only revocations need to be shared across the cluster. The format is JSON:
  *
- *     { "generations": { "<user@realm>": <times that all sessions of the user were ended> },
- *       "ended": { "<session>": <seconds since the epoch when its last ticket has run out> } }
+ *     { "generations": { "<user@realm>": <number of times all of the user's sessions were ended> },
+ *       "ended": { "<session>": <expiry of its last ticket, in seconds since the epoch> } }
  *
- * A generation is never forgotten, also not with its user: somebody of the same name must not inherit old tickets.
+ * A generation is kept even after its user is deleted, so that a new user with the same name does not inherit
+ * old tickets.
  */
 export const sessionsCfg = 'priv/sessions.cfg';
 
@@ -14,7 +15,7 @@ export interface EndedSessions {
   readonly ended: Map<string, number>;
 }
 
-/** Never throws: what is not understood counts as not written. */
+/** Never throws. Malformed content is ignored. */
 export function parseEndedSessions(text: string): EndedSessions {
   const { generations, ended } = readObject(text);
   return { generations: numbersOf(generations), ended: numbersOf(ended) };
@@ -27,12 +28,12 @@ export function formatEndedSessions({ generations, ended }: EndedSessions): stri
   return `${JSON.stringify({ generations: sorted(generations), ended: sorted(ended) }, undefined, 1)}\n`;
 }
 
-/** Ends all sessions of a user that there are now. */
+/** Ends all current sessions of a user. */
 export function endAllOf(sessions: EndedSessions, user: string): void {
   sessions.generations.set(user, (sessions.generations.get(user) ?? 0) + 1);
 }
 
-/** Ends one session. `until` and `now` are seconds since the epoch; what has run out by itself is forgotten. */
+/** Ends one session and prunes expired entries. `until` and `now` are in seconds since the epoch. */
 export function endOne(sessions: EndedSessions, session: string, until: number, now: number): void {
   for (const [other, end] of sessions.ended) if (end <= now) sessions.ended.delete(other);
   sessions.ended.set(session, until);

@@ -1,30 +1,31 @@
 /**
- * The sessions of this node, for people to look at: who has logged in from where, and when they were last here. A file of
- * its own, which nothing depends on: whether a ticket holds is said by its signature and by `priv/sessions.cfg`.
+ * Lists this node's sessions for display: who logged in, from where, and when they were last active. The list
+ * is stored in its own file and is purely informational. A ticket's validity depends only on its signature
+ * and on `priv/sessions.cfg`.
  */
 import { openSqlite, type SqliteDatabase, type SqlValue } from '../../host/sqlite.ts';
 
-/** Times are seconds since the epoch. */
+/** All times are in seconds since the epoch. */
 export interface Session {
   readonly id: string;
   /** `user@realm`. */
   readonly user: string;
-  /** As in its tickets. */
+  /** Session generation, as recorded in the session's tickets. */
   readonly generation: number;
-  /** Address of the client at the login or the last renewal. */
+  /** Client address at login or at the last renewal. */
   readonly remote: string;
-  /** What the client calls itself (User-Agent), at most `maxAgent` characters. */
+  /** The client's User-Agent, truncated to `maxAgent` characters. */
   readonly agent: string;
-  /** Kind of the second factor that was used; empty without one. */
+  /** Kind of second factor used, or an empty string if none. */
   readonly factor: string;
   readonly created: number;
-  /** When its present ticket was given out. */
+  /** When the current ticket was issued. */
   readonly renewed: number;
-  /** When a ticket of it was last used here. */
+  /** When the session was last used on this node. */
   readonly seen: number;
 }
 
-/** Sessions that are remembered: programs that log in for each call make many. */
+/** Maximum number of sessions to track. Scripts that log in for every call create many sessions. */
 const maxSessions = 5000;
 const maxAgent = 200;
 
@@ -35,13 +36,16 @@ export class SessionBook {
   private readonly db: SqliteDatabase;
   private readonly sessions = new Map<string, { -readonly [K in keyof Session]: Session[K] }>();
 
-  /** `file` is made when there is none. `life`: seconds after which a ticket that was not renewed has run out. */
+  /**
+   * Creates `file` if it does not exist. `life` is the time in seconds after which a ticket expires unless it
+   * is renewed.
+   */
   constructor(
     file: string,
     private readonly life: number,
   ) {
     this.db = openSqlite(file, { cacheKiB: 64 });
-    // Losing the last moments in a power cut is no harm: the list is for people.
+    // The list is only informational, so losing the latest writes on power loss is acceptable.
     this.db.exec(`PRAGMA synchronous = OFF;
       CREATE TABLE IF NOT EXISTS sessions (id TEXT PRIMARY KEY, user TEXT NOT NULL, generation INTEGER NOT NULL,
         remote TEXT NOT NULL, agent TEXT NOT NULL, factor TEXT NOT NULL, created INTEGER NOT NULL, renewed INTEGER NOT NULL) STRICT;`);
@@ -60,7 +64,7 @@ export class SessionBook {
       .run(entry.id, entry.user, entry.generation, entry.remote, entry.agent, entry.factor, now, now);
   }
 
-  /** A ticket of the session was renewed. One that is not known here (its list was lost) begins anew. */
+  /** Records a ticket renewal. An unknown session, for example after the file was lost, is added as new. */
   renew(one: Omit<Session, 'created' | 'renewed' | 'seen'>, now: number): void {
     const { id, remote } = one;
     const session = this.sessions.get(id);
@@ -71,7 +75,7 @@ export class SessionBook {
       .run(remote, now, id);
   }
 
-  /** Called for every request: no more than a look-up. */
+  /** Called on every request, so it only updates the in-memory entry. */
   touch(id: string, now: number): void {
     const session = this.sessions.get(id);
     if (session) session.seen = now;
@@ -85,7 +89,7 @@ export class SessionBook {
     if (this.sessions.delete(id)) this.db.prepare<[string]>('DELETE FROM sessions WHERE id = ?').run(id);
   }
 
-  /** Those whose tickets may still hold, newest first. */
+  /** Returns the sessions whose tickets have not expired, newest first. */
   list(now: number): Session[] {
     this.dropPast(now);
     return [...this.sessions.values()].sort((a, b) => b.created - a.created);
@@ -110,5 +114,5 @@ export class SessionBook {
   }
 }
 
-/** The text comes from the client: nothing in it may command a terminal or break a line. */
+/** Removes control characters so that client-supplied text cannot inject terminal escapes or line breaks. */
 const oneLine = (text: string): string => text.replace(/\p{Cc}+/gu, ' ').trim();

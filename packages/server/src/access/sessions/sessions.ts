@@ -1,7 +1,7 @@
 /**
- * Sessions: what begins with a login and goes on through the renewals of its ticket. They end by logging out, when
- * somebody ends them, and all at once when the user's password changes or the user is disabled or removed
- * (access-documents.ts sees to that, in the same transaction).
+ * A session starts with a login and continues across ticket renewals. It ends on logout or when it is
+ * revoked. All of a user's sessions end when the password changes or the user is disabled or removed.
+ * access-documents.ts does this in the same transaction as the change.
  */
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -13,18 +13,18 @@ import { type Clock, type TicketContent, ticketLife } from '../auth/ticket.ts';
 import { endAllOf, endOne } from './ended-sessions.ts';
 import { type Session, SessionBook } from './session-registry.ts';
 
-/** The user and client of a login: for the list, and for limits. */
+/** The client of a login, used for the session list and for rate limits. */
 export interface Origin {
-  /** The client's address; `local` for the Unix socket. */
+  /** The client's address, or `local` for the Unix socket. */
   readonly remote: string;
-  /** What the client calls itself. */
+  /** The client's User-Agent. */
   readonly agent: string;
 }
 
 export class Sessions {
   private readonly book: SessionBook | undefined;
 
-  /** Without `file` sessions can be checked but not listed: so it is in workers. */
+  /** Without `file`, as in workers, sessions can be validated but not listed. */
   constructor(
     private readonly store: ConfigStore,
     private readonly clock: Clock,
@@ -33,7 +33,7 @@ export class Sessions {
     this.book = file === undefined ? undefined : new SessionBook(file, ticketLife);
   }
 
-  /** The content of the first ticket of a new session. */
+  /** Starts a session and returns the content of its first ticket. */
   begin(user: string, origin: Origin, factor: string): TicketContent {
     const session = randomBytes(12).toString('hex');
     const generation = this.generation(user);
@@ -49,7 +49,10 @@ export class Sessions {
     return readEndedSessions(this.store).generations.get(user) ?? 0;
   }
 
-  /** False when the session of a genuine ticket has ended. Stands in front of every request: two look-ups. */
+  /**
+   * Returns false if the session of a correctly signed ticket has ended. Runs on every request and costs only
+   * two lookups.
+   */
   isOn({ user, session, generation }: TicketContent): boolean {
     const { generations, ended } = readEndedSessions(this.store);
     return (generations.get(user) ?? 0) === generation && !ended.has(session);
@@ -59,19 +62,19 @@ export class Sessions {
     this.book?.touch(session, this.now());
   }
 
-  /** Sessions that began on this node and go on, newest first. */
+  /** Returns the active sessions that started on this node, newest first. */
   list(): Session[] {
     return (this.book?.list(this.now()) ?? []).filter(({ id, ...one }) => this.isOn({ ...one, session: id }));
   }
 
-  /** Throws RyokanError 'not-found', also for a session of a user whom the caller may not see. */
+  /** Throws RyokanError 'not-found' if the session does not exist or the caller may not see its user. */
   require(id: string, isVisible: (user: string) => boolean): Session {
     const found = this.list().find((one) => one.id === id && isVisible(one.user));
     if (!found) throw new RyokanError('not-found', msg('access.noSession')`session '${id}' does not exist`);
     return found;
   }
 
-  /** Ends one session: from now on none of its tickets holds, on any node. */
+  /** Ends a session, which invalidates its tickets on all nodes. */
   async end(id: string, author: string): Promise<void> {
     const now = this.now();
     await editAccess(this.store, author, ({ sessions }) => endOne(sessions, id, now + ticketLife, now));

@@ -1,4 +1,7 @@
-/** Handlers that only the daemon has: questions about live state, quick changes, consoles. Tasks: composition.ts. */
+/**
+ * Registers the daemon-only handlers for live state queries, synchronous updates and consoles. See
+ * composition.ts for tasks.
+ */
 import type { DaemonServices } from '../daemon-services.ts';
 import type { HandlerTable } from '../handler-table.ts';
 import { openidHandlers } from './access/access-openid.ts';

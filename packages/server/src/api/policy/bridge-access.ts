@@ -1,15 +1,15 @@
-/** Which networks a network device reaches, and the rights to them. */
+/** Checks permissions for the bridge and VLANs that a network device can reach. */
 import type { Call } from '../handler-table.ts';
 
 export interface BridgePort {
   readonly bridge?: string | undefined;
-  /** VLAN of its untagged packets. */
+  /** VLAN ID for the device's untagged packets. */
   readonly tag?: number | undefined;
-  /** VLANs that pass with their tags: `2;5-10`. */
+  /** VLANs that are passed through tagged, such as `2;5-10`. */
   readonly trunks?: string | undefined;
 }
 
-/** SDN.Use on the bridge, or on each VLAN of it that is named. Throws 403. */
+/** Requires SDN.Use on the bridge, or on each VLAN that the port specifies. Throws 403 otherwise. */
 export function demandBridgeUse(call: Pick<Call, 'demand'>, { bridge, tag, trunks }: BridgePort): void {
   if (bridge === undefined) return;
   const path = `/sdn/zones/localnetwork/${bridge}`;

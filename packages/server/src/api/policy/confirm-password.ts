@@ -1,10 +1,16 @@
-/** A stolen ticket alone must not be enough to take an account over for good: what would do so asks for the password. */
+/**
+ * Password confirmation for sensitive changes, so that a stolen ticket is not enough to take over an account
+ * permanently.
+ */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { AccessControl } from '../../access/access-control.ts';
 import type { Call } from '../handler-table.ts';
 
-/** Checks the caller's own password, given as `parameter`. Throws ParameterError when it is missing or wrong. */
+/**
+ * Verifies the caller's own password, which was passed in the parameter named `parameter`. Throws
+ * ParameterError if it is missing or wrong.
+ */
 export async function confirmPassword(
   access: AccessControl,
   call: Call,
@@ -19,7 +25,7 @@ export async function confirmPassword(
   try {
     await access.verifyPassword(call.user, password, call.remote);
   } catch (error) {
-    // Not 401: the caller is logged in, and clients drop their ticket on a 401.
+    // Do not respond with 401. The caller is logged in, and clients discard their ticket on a 401.
     if (!(error instanceof RyokanError) || error.code !== 'unauthenticated') throw error;
     throw new ParameterError({ [parameter]: msg('access.passwordWrong')`this is not your current password` });
   }

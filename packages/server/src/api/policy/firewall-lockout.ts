@@ -1,4 +1,4 @@
-/** Keeps changes of the node's firewall from locking their author out. */
+/** Prevents a change to the node firewall from locking out the user who makes it. */
 
 import type { FirewallDocument } from '../../network/firewall/document.ts';
 import { clusterFirewall, nodeFirewall, readDocument } from '../../network/firewall/documents.ts';
@@ -6,7 +6,10 @@ import { demandReachable } from '../../network/firewall/lock-out.ts';
 import { nodeFacts } from '../../network/firewall/node-facts.ts';
 import type { DaemonServices } from '../daemon-services.ts';
 
-/** A check for the document at `path` as it would become; it throws when `remote` could not reach the API any more. */
+/**
+ * Returns a validator for a modified version of the firewall config at `path`. The validator throws if
+ * `remote` would no longer be able to reach the API.
+ */
 export async function reachabilityCheck(
   services: DaemonServices,
   path: string,

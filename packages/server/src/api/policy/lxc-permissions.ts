@@ -1,4 +1,7 @@
-/** Which privilege each option of a container needs: the rule behind methods whose record says only "any login". */
+/**
+ * Checks the privilege that each container option requires. These checks supplement methods whose definition
+ * only requires a login.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
@@ -26,14 +29,20 @@ assign(
   'onboot description tags startup protection template ostype arch console tty cmode timezone entrypoint env features unprivileged',
 );
 
-/** Options of no list reach the node, or are new: only root@pam itself sets them. */
+/**
+ * Returns the privilege needed to set an option. Unlisted options either affect the host or are new, so only
+ * root@pam may set them.
+ */
 function privilegeFor(key: string): Privilege | 'root' {
   if (isVolumeKey(key)) return 'VM.Config.Disk';
   if (/^net\d+$/.test(key)) return 'VM.Config.Network';
   return byKey.get(key) ?? 'root';
 }
 
-/** New containers: VM.Allocate, and for each option what changing it would need. */
+/**
+ * Authorizes the creation of a container. Requires VM.Allocate and, for each option, the privilege needed to
+ * change it.
+ */
 export function demandLxcCreate(
   call: Call,
   params: { readonly vmid: number; readonly pool?: string | undefined },
@@ -46,7 +55,10 @@ export function demandLxcCreate(
   demandOptions(call, guest, change, {}, true);
 }
 
-/** The record has asked for any of the configuration privileges; here each key is looked at. */
+/**
+ * Checks the privilege for each changed key. The method definition has only checked that the caller has at
+ * least one config privilege.
+ */
 export function demandLxcChange(services: Services, call: Call, vmid: number, change: ConfigChange): void {
   if (call.isRoot) return;
   const { properties } = salvageGuest(services.store, 'lxc', services.settings.node, vmid).file;
@@ -97,7 +109,10 @@ function demandVolume(call: Call, key: string, text: string): void {
     call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
 }
 
-/** Nesting in an unprivileged container reaches nothing of the node; all else is root's to give. */
+/**
+ * Only root may change features. The exception is `nesting` in an unprivileged container, which gives no
+ * access to the host.
+ */
 function demandFeatures(text: string, unprivileged: boolean): void {
   const others = text.split(',').filter((part) => !/^nesting=/.test(part));
   if (others.length === 0 && unprivileged) return;

@@ -1,9 +1,12 @@
-/** Putting a new guest into a pool: users with rights on the pool get them on the guest. */
+/**
+ * Checks that a caller may add a new guest to a pool. Users with permissions on the pool gain them on the
+ * guest.
+ */
 import { demandPool } from '../../access/pools.ts';
 import type { Services } from '../../guests/core/services.ts';
 import type { Call } from '../handler-table.ts';
 
-/** Throws 403 for a pool that the caller cannot even see, and when there is none. */
+/** Throws 403 if the caller may not see the pool. Also throws if the pool does not exist. */
 export function demandPoolUse(
   { store }: Pick<Services, 'store'>,
   call: Pick<Call, 'demand'>,

@@ -1,4 +1,7 @@
-/** Which privilege each option of a QEMU guest needs: the rule behind methods whose record says only "any login". */
+/**
+ * Checks the privilege that each VM option requires. These checks supplement methods whose definition only
+ * requires a login.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
@@ -50,16 +53,19 @@ assign(
     'reboot startdate startup tags tdf template',
 );
 
-/** These also change what the node does: the order at boot, and which of its CPUs are busy. */
+/** Options that also affect the node, namely its guest startup order and which of its CPUs are used. */
 const ofNode: ReadonlySet<string> = new Set(['startup', 'affinity']);
 
-/** What each option needs. Those of no list reach the host, or are new: only root@pam itself sets them. */
+/**
+ * Returns the privilege needed to set an option. Unlisted options either affect the host or are new, so only
+ * root@pam may set them.
+ */
 function privilegeFor(key: string, text: string | undefined): Privilege | 'root' {
   if (/^serial\d+$/.test(key)) return text === undefined || text === 'socket' ? 'VM.Config.HWType' : 'root';
   if (/^usb\d+$/.test(key))
     return text !== undefined && isSpiceUsb(text) ? 'VM.Config.HWType' : mapped(key, text);
   if (/^hostpci\d+$/.test(key)) return mapped(key, text);
-  // The node's hardware generator is slow, and one guest could use it up.
+  // The host's hardware RNG is slow, and a single guest could exhaust it.
   if (key === 'rng0') return text?.includes('/dev/hwrng') ? 'root' : 'VM.Config.HWType';
   if (/^virtiofs\d+$/.test(key)) return 'VM.Config.Disk';
   if (/^net\d+$/.test(key)) return 'VM.Config.Network';
@@ -68,12 +74,15 @@ function privilegeFor(key: string, text: string | undefined): Privilege | 'root'
   return byKey.get(key) ?? 'root';
 }
 
-/** A device of the node is root's to give away; one that an administrator has named needs that name's permission. */
+/**
+ * Only root may pass through a raw host device. A mapped device needs VM.Config.HWType, and the permission on
+ * the mapping is checked separately.
+ */
 function mapped(key: string, text: string | undefined): Privilege | 'root' {
   return text !== undefined && mappingOf(key, text) !== undefined ? 'VM.Config.HWType' : 'root';
 }
 
-/** ACL path of the mapping or custom model that a value uses. */
+/** Returns the ACL path of the resource mapping or custom CPU model that a value references. */
 function mappingOf(key: string, text: string): string | undefined {
   if (key.startsWith('virtiofs')) return `/mapping/dir/${parsePropertyString(virtiofsFields, text).dirid}`;
   if (key === 'cpu') {
@@ -101,7 +110,10 @@ function isCloudInitValue(key: string, text: string | undefined): boolean {
   return drive !== undefined && isCloudInit(drive);
 }
 
-/** New guests: VM.Allocate, and for each option what changing it would need. */
+/**
+ * Authorizes the creation of a VM. Requires VM.Allocate and, for each option, the privilege needed to change
+ * it.
+ */
 export function demandCreate(
   call: Call,
   params: { vmid: number; pool?: string },
@@ -113,13 +125,16 @@ export function demandCreate(
   demandOptions(call, guest, change, {});
 }
 
-/** Where the rights on a guest stand: its own path or, while it is being made, that of the pool it will be in. */
+/**
+ * ACL paths on which a guest's permissions are checked: the guest's own path and, during creation, the path
+ * of its future pool.
+ */
 export interface GuestPlace {
   readonly path: string;
   readonly pool?: string | undefined;
 }
 
-/** Throws RyokanError 'forbidden'. */
+/** Throws RyokanError 'forbidden' unless the caller has the privileges on the guest or on its future pool. */
 export function demandOn(
   call: Call,
   { path, pool }: GuestPlace,
@@ -129,7 +144,10 @@ export function demandOn(
   if (pool === undefined || !call.can(pool, privileges, any)) call.demand(path, privileges, any);
 }
 
-/** The record has asked for any of the configuration privileges; here each key is looked at. */
+/**
+ * Checks the privilege for each changed key. The method definition has only checked that the caller has at
+ * least one config privilege.
+ */
 export function demandConfigChange(services: Services, call: Call, vmid: number, change: ConfigChange): void {
   if (call.isRoot) return;
   const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
@@ -138,7 +156,10 @@ export function demandConfigChange(services: Services, call: Call, vmid: number,
   if (tags !== undefined || change.delete.includes('tags')) demandTags(services, call, properties.tags, tags);
 }
 
-/** The datacenter may keep some tags to its administrators, and leave others to a list. */
+/**
+ * Checks a tag change against the datacenter options, which can reserve tags for administrators and limit
+ * other users to a list.
+ */
 export function demandTags(
   { store }: Pick<Services, 'store'>,
   call: Call,
@@ -163,7 +184,7 @@ function demandOptions(
   present: Readonly<Record<string, string>>,
 ): void {
   if (call.isRoot) return;
-  // What stands there now counts too: a new value takes it away, and so does removing it.
+  // Check the current value as well, because both replacing and deleting a key remove that value.
   for (const key of [...change.delete, ...change.revert]) demandKey(call, guest, key, present[key]);
   for (const [key, text] of Object.entries(change.set)) {
     if (present[key] !== undefined) demandKey(call, guest, key, present[key]);
@@ -172,7 +193,7 @@ function demandOptions(
     if (isVolumeKey(key)) demandVolume(call, key, text);
     else if (/^net\d+$/.test(key)) demandBridge(call, text);
     else if (key === 'vmstatestorage') call.demand(`/storage/${text}`, ['Datastore.AllocateSpace']);
-    // What a guest is given, its owner can read.
+    // The VM's owner can read any snippet that is passed to the VM, so require read access to it.
     else if (key === 'cicustom') for (const [, volid] of customVolumes(text)) demandSource(call, volid);
   }
 }
@@ -201,7 +222,7 @@ function demandVolume(call: Call, key: string, text: string): void {
     );
   }
   if (source !== undefined) demandSource(call, source);
-  // The drive of the node itself.
+  // `cdrom` refers to the host's physical drive.
   if (drive.file === 'cdrom') call.demand('/', ['Sys.Console']);
   const cloudInit = newCloudInitStorage(drive);
   if (cloudInit !== undefined) return call.demand(`/storage/${cloudInit}`, ['Datastore.AllocateSpace']);
@@ -210,11 +231,12 @@ function demandVolume(call: Call, key: string, text: string): void {
   if (!namesVolume(drive)) return;
   const { storage, name } = parseVolumeId(drive.file);
   call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
-  // A disk that no guest owns may hold anything, also the volume group of another storage.
+  // A LUN is not owned by any guest and could contain anything, including the volume group of another
+  // storage.
   if (tryParseVolumeName(name)?.kind === 'lun') demandReadVolume(call, { storage, content: 'images' });
 }
 
-/** A copy of a volume shows all that is in it. */
+/** Requires read access to a source volume, because a copy exposes all of its contents. */
 function demandSource(call: Call, volid: string): void {
   const { storage, name } = parseVolumeId(tryParseArchiveMember(volid)?.archive ?? volid);
   const volume = parseVolumeName(name);
@@ -222,7 +244,10 @@ function demandSource(call: Call, volid: string): void {
   demandReadVolume(call, { storage, content, ...(volume.vmid === undefined ? {} : { vmid: volume.vmid }) });
 }
 
-/** What reaches the node or its networks needs the same rights in a copy of a guest as in a new one. */
+/**
+ * Checks permissions for the host devices and networks of a copied VM. They need the same permissions as in a
+ * new VM.
+ */
 export function demandDevices(call: Call, properties: Readonly<Record<string, string>>): void {
   if (call.isRoot) return;
   for (const [key, text] of Object.entries(properties)) {
@@ -247,12 +272,15 @@ const onlyRoot = (key: string) =>
 const demandBridge = (call: Call, text: string): void =>
   demandBridgeUse(call, parsePropertyString(qemuNetFields, text));
 
-/** Acting on a guest that is locked is for administrators of the cluster, with a token too. */
+/** Overriding a guest lock requires Sys.Modify on `/`. API tokens with that privilege are allowed too. */
 export function demandSkiplock(call: Call, skiplock: boolean | undefined): void {
   if (skiplock) call.demand('/', ['Sys.Modify']);
 }
 
-/** Storages that an operation may need for a while: named by users who may put something there, used or not. */
+/**
+ * Requires Datastore.AllocateSpace on each storage that a request names for temporary use, even if the
+ * storage ends up unused.
+ */
 export function demandSpace(call: Call, ...storages: readonly (string | undefined)[]): void {
   for (const storage of storages)
     if (storage !== undefined) call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);

@@ -1,6 +1,7 @@
 /**
- * Which lines of a document a caller may read. A change can touch lines about others (who leaves a group changes its
- * line, rules for several users share one), and a dry run shows no more of them than the calls that read them.
+ * Decides which lines of a config document a caller may read. A change can affect lines about other users,
+ * because group and ACL lines list several users. A dry run must not reveal more than the corresponding GET
+ * methods do.
  */
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { userCfg } from '../../access/access-documents.ts';
@@ -11,16 +12,19 @@ import { visibleUsers } from './visible-users.ts';
 
 type Reads = (line: string) => boolean;
 
-/** Permission to see a group: as GET /access/groups. */
+/** Privileges that allow seeing a group, as in GET /access/groups. */
 export const seesGroup: readonly Privilege[] = ['User.Modify', 'Sys.Audit', 'Group.Allocate'];
 
-/** All rules, or those on paths where the caller gives out rights: as GET /access/acl. */
+/**
+ * Returns a filter for the ACL paths that the caller may see, as in GET /access/acl. Auditors see all paths,
+ * and others see those where they may grant permissions.
+ */
 export function visibleRules(call: Call): (path: string) => boolean {
   const seesAll = call.can('/access', ['Sys.Audit', 'Permissions.Modify'], true);
   return (path) => seesAll || canModifyPath(path, call);
 }
 
-/** `path`: the document. `config`: users, groups and rules as they are. */
+/** Returns a filter for the lines of the document at `path`. `config` is the current user config. */
 export function readableLines(path: string, config: UserConfigView, call: Call): Reads {
   if (path === userCfg) return readableAccess(config, call);
   const vmid = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$|^firewall\/(\d+)\.fw$/.exec(path);

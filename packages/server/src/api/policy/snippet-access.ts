@@ -1,4 +1,4 @@
-/** Permission to change and remove a snippet, beside that on its storage. */
+/** Permissions required to change or remove a snippet, in addition to those on its storage. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../guests/core/services.ts';
@@ -6,8 +6,8 @@ import { usersOfSnippet } from '../../guests/core/snippet-users.ts';
 import type { Call } from '../handler-table.ts';
 
 /**
- * A snippet is part of each guest that uses it: its cloud-init data, or a program that root runs. Throws 'forbidden'
- * for a caller who could not change that guest.
+ * Throws 'forbidden' unless the caller may change every guest that uses the snippet. A snippet is either a
+ * guest's cloud-init data or a hook script that runs as root.
  */
 export async function demandSnippetChange(
   services: Pick<Services, 'store' | 'storage'>,

@@ -1,9 +1,9 @@
-/** Which addresses the node fetches URLs from on behalf of a user. */
+/** Decides which addresses the node may fetch URLs from on behalf of a user. */
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { Services } from '../../guests/core/services.ts';
 import type { Reach } from '../../host/net/egress-policy.ts';
 
-/** Administrators of the node reach what it reaches; others what the datacenter option `url-reach` allows. */
+/** Node administrators may use any address. Other users are limited by the datacenter option `url-reach`. */
 export function urlReach({ access, settings, store }: Services, user: string): Reach {
   if (user === 'root@pam' || access.privileges(user, `/nodes/${settings.node}`).has('Sys.Modify'))
     return 'any';

@@ -2,7 +2,10 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { UserConfigView } from '../../access/user-config.ts';
 import type { Call } from '../handler-table.ts';
 
-/** Oneself, and all users or those in groups on which the caller has one of the privileges. */
+/**
+ * Returns a filter for the users that the caller may see: the caller, and the members of groups on which the
+ * caller has one of the privileges. A privilege on `/access/groups` covers all users.
+ */
 export function visibleUsers(
   config: UserConfigView,
   call: Call,

@@ -14,7 +14,7 @@ const volume: Volume = {
   size: 1,
   used: 0,
 };
-/** VMID 100 has a disk and no guest; another storage does not answer. */
+/** VMID 100 has a leftover disk but no guest. A second storage is offline. */
 const storage = {
   configs: () => ['local', 'gone'].map((name) => ({ storage: name, type: 'dir', properties: {} })),
   list: async (name: string, filter: { vmid?: number } = {}) => {

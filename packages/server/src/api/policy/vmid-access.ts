@@ -1,4 +1,4 @@
-/** Whether a caller may give a VMID to a new guest, beside the right to make guests. */
+/** Checks whether a caller may use a VMID for a new guest, in addition to the permission to create guests. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { leftoverVolumes } from '../../guests/core/leftover-volumes.ts';
@@ -7,8 +7,8 @@ import { mayReadVolume } from '../../storage/volume-access.ts';
 import type { Call } from '../handler-table.ts';
 
 /**
- * The new guest owns the disks that an earlier one has left under its number: only for those who could have them anyway.
- * Throws 'exists'.
+ * Throws 'exists' if an earlier guest left disks under this VMID that the caller may not read. The new guest
+ * would become their owner.
  */
 export async function demandVmidFree(
   { storage }: Pick<Services, 'storage'>,

@@ -1,6 +1,6 @@
 /**
- * Proof that a backup restores: a temporary guest is made of it, without network, and has to boot. Of a deduplicated backup only
- * what the guest reads is fetched.
+ * Verifies a backup by restoring it as a temporary guest without a network and checking that the guest boots.
+ * For a deduplicated backup, only the data that the guest reads is fetched.
  */
 
 import { mkdir, rename } from 'node:fs/promises';
@@ -33,27 +33,30 @@ import { restoreVm } from '../vm/restore-vm.ts';
 import { showsText, textInPicture } from './screen-text.ts';
 
 export interface BootTestOptions {
-  /** Volume id of the backup. */
+  /** Volume ID of the backup. */
   readonly volume: string;
   readonly source: BackupSource;
-  /** Whose backup it is. */
+  /** VMID of the guest that was backed up. */
   readonly vmid: number;
-  /** For the temporary disks; where they were when absent. */
+  /** Storage for the temporary disks. Defaults to the disks' original storages. */
   readonly storage: string | undefined;
-  /** Text on the serial console that says that the guest is up. */
+  /** Text on the serial console that indicates a successful boot. */
   readonly marker: string | undefined;
-  /** The same on its screen. */
+  /** Text on the screen that indicates a successful boot. */
   readonly screenMarker: string | undefined;
-  /** A snippet that decides; it is repeated until it succeeds. */
+  /** Snippet that checks whether the guest is up. It is retried until it succeeds. */
   readonly script: string | undefined;
-  /** Seconds. */
+  /** Boot timeout in seconds. */
   readonly timeout: number;
 }
 
-/** Where the picture of the last test of a guest is. */
+/** Returns the path of the screenshot from a guest's last boot test. */
 export const screenshotPath = (root: string, vmid: number): string => join(root, 'boot-tests', `${vmid}.png`);
 
-/** Rejects when the guest does not boot in time; the result is noted in any case. */
+/**
+ * Runs a boot test and records the result, unless the task was aborted. Rejects if the guest does not boot in
+ * time.
+ */
 export async function bootTest(
   services: Services,
   options: BootTestOptions,
@@ -122,7 +125,7 @@ async function testGuest(services: Services, options: BootTestOptions, task: Tas
   task.keep();
   return seconds;
 
-  /** While its backup is still served: QEMU would wait for that. */
+  /** Stops QEMU while the backup is still being served. Otherwise QEMU would block on it. */
   async function end(): Promise<void> {
     await withQmp(services, vmid, (qmp) => qmp.execute('quit')).catch(() => {});
   }
@@ -164,7 +167,7 @@ async function untilUp(
   return Math.round((performance.now() - begin) / 1000);
 }
 
-/** All that the options name; without any, the guest agent. */
+/** Waits for every boot signal that the options specify, or for the guest agent if they specify none. */
 async function untilSigns(
   services: Services,
   vmid: number,
@@ -185,10 +188,12 @@ async function untilSigns(
   );
 }
 
-/** Between two questions to a guest that boots (ms). */
+/** Interval in ms for polling a booting guest. */
 const pause = 1000;
 
-/** The same where each answer takes a processor for a second. */
+/**
+ * Interval in ms for polling the screen. It is longer because each OCR pass takes about a second of CPU time.
+ */
 const readingPause = 3000;
 
 async function untilAgent(services: Services, vmid: number, signal: AbortSignal): Promise<void> {
@@ -205,7 +210,7 @@ async function untilAgent(services: Services, vmid: number, signal: AbortSignal)
   }
 }
 
-/** The text may come in pieces. */
+/** Waits for the marker on the serial console. The marker may be split across chunks. */
 async function untilMarker(socket: string, marker: string, signal: AbortSignal): Promise<void> {
   const console = connect(socket);
   const stop = () => console.destroy();
@@ -272,7 +277,8 @@ async function untilScript(
 }
 
 async function takeScreenshot(services: Services, vmid: number, original: number): Promise<void> {
-  // QEMU writes where its own user may; the picture is kept beside the node's data.
+  // QEMU can only write where its own user has access, so the screenshot is moved to the node's data
+  // directory afterward.
   const written = join(services.paths.qemuRun, `${vmid}.png`);
   await withQmp(services, vmid, (qmp) => qmp.execute('screendump', { filename: written, format: 'png' }));
   const kept = screenshotPath(services.paths.root, original);
@@ -280,7 +286,10 @@ async function takeScreenshot(services: Services, vmid: number, original: number
   await rename(written, kept);
 }
 
-/** A container is up when its init still runs after a while; a script may look closer. */
+/**
+ * A container counts as booted if its init is still running after a few seconds. An optional script can
+ * perform a stricter check.
+ */
 async function untilContainerUp(
   services: Services,
   vmid: number,

@@ -1,4 +1,4 @@
-/** Boot tests at the end of a run: of all its backups, or of one that chance chooses. */
+/** Runs boot tests at the end of a backup run, either on all its backups or on a random one. */
 import { randomInt } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
@@ -13,17 +13,20 @@ import { withBackup, withStoredBackup } from '../restore/source.ts';
 import type { BackupGuest } from '../run.ts';
 import { bootTest } from './boot-test.ts';
 
-/** Seconds that a guest may take to boot. */
+/** Maximum time that a guest may take to boot. */
 const timeout = 600;
 
-/** The results with those of the tests. A guest that does not boot is a warning: its backup is there. */
+/**
+ * Returns the backup results with the boot test results added. A failed boot is only a warning, because the
+ * backup itself succeeded.
+ */
 export async function testBackups(
   services: Services,
   which: 'random' | 'all',
   results: readonly GuestResult[],
   task: TaskContext,
 ): Promise<GuestResult[]> {
-  // Nothing else could tell that a VM is up.
+  // Without a guest agent, there is no way to detect that a VM has booted.
   const canTell = ({ vmid, volid }: GuestResult) =>
     volid !== undefined && (!isVmBackup(volid) || hasAgent(services, vmid));
   const testable = results.filter(canTell);
@@ -41,7 +44,7 @@ export async function testBackups(
   return tested;
 }
 
-/** A run that only tests: the newest backup of each guest on the storage, all of them or one that chance chooses. */
+/** Runs a test-only job, which tests the newest backup on the storage for every guest or for a random one. */
 export async function testNewest(
   services: Services,
   options: Parameters<typeof reportRun>[1],
@@ -53,7 +56,7 @@ export async function testNewest(
   const newest = guests.map(({ vmid }): GuestResult => {
     const own = volumes.filter((one) => one.vmid === vmid).sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0));
     const last = own.at(-1);
-    // What is selected and was never backed up has failed its test, too.
+    // A selected guest that has no backup counts as a failed test.
     return last
       ? { vmid, duration: 0, volid: last.volid, size: last.size }
       : { vmid, duration: 0, test: 'no backup' };
@@ -75,7 +78,9 @@ export async function testNewest(
   );
 }
 
-/** Reads all of a deduplicated backup; archives have no checksums. */
+/**
+ * Verifies a deduplicated backup by reading all of it. Archives are skipped because they have no checksums.
+ */
 async function compared(services: Services, result: GuestResult, task: TaskContext): Promise<GuestResult> {
   const { volid = '', vmid } = result;
   if (!isDeduplicated(volid)) return result;

@@ -1,4 +1,7 @@
-/** Finds a text on a guest's screen. Its pictures are read by Tesseract, in the sandbox: a guest draws what it likes. */
+/**
+ * Searches for text on a guest's screen. Tesseract runs in a sandbox because the guest controls the content
+ * of the screenshots.
+ */
 import { access, open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -8,7 +11,7 @@ import { sandboxed } from '../../host/process/sandbox.ts';
 const reader = '/usr/bin/tesseract';
 const limits = { memory: 2 * 1024 ** 3, cpu: 120 };
 
-/** Administrators install it only for this. */
+/** Throws if Tesseract is not installed. It is an optional package that only this feature needs. */
 export async function demandScreenReader(): Promise<void> {
   await access(reader).catch((cause: unknown) => {
     throw new RyokanError(
@@ -21,11 +24,15 @@ export async function demandScreenReader(): Promise<void> {
   });
 }
 
-/** What stands in a picture, line by line. Text of consoles is read best in its own size. */
+/**
+ * Returns the text in a screenshot, line by line. The image is not scaled, because console text is recognized
+ * best at its original size.
+ */
 export async function textInPicture(path: string, signal: AbortSignal): Promise<string> {
   const picture = await open(path, 'r');
   try {
-    // It would keep all processors busy. Mode 11 finds text anywhere.
+    // Without the thread limit, Tesseract uses all CPUs. Page segmentation mode 11 finds text anywhere in the
+    // image.
     const args = ['OMP_THREAD_LIMIT=1', reader, 'stdin', 'stdout', '--psm', '11'];
     const command = await sandboxed({ ...limits, read: {} }, '/usr/bin/env', args);
     return (await run(command.program, command.args, { signal, stdin: picture.fd })).stdout;
@@ -34,7 +41,10 @@ export async function textInPicture(path: string, signal: AbortSignal): Promise<
   }
 }
 
-/** Without regard to letter case, white space and characters that look the same in the fonts of consoles. */
+/**
+ * Returns whether the screen contains the text, ignoring case, whitespace and differences between characters
+ * that look alike in console fonts.
+ */
 export function showsText(screen: string, wanted: string): boolean {
   return comparable(screen).includes(comparable(wanted));
 }

@@ -1,4 +1,7 @@
-/** Backup of a container as a tar archive: its configuration as `./etc/vzdump/pct.conf`, then its files. */
+/**
+ * Backs up a container as a tar archive that contains the config as `./etc/vzdump/pct.conf`, followed by the
+ * container's files.
+ */
 import { chown, mkdir, readdir, rm, statfs, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -41,15 +44,15 @@ import { namesFile } from './changes/last-archive.ts';
 import { type CopiedTree, withCopiedTree } from './copied-tree.ts';
 import { excludeOptions } from './excludes.ts';
 
-/** Name of the snapshots that hold the container's volumes meanwhile. */
+/** Name of the temporary volume snapshots that the backup reads from. */
 const momentName = 'vzdump';
 
-/** Folder of the configuration in an archive. */
+/** Directory inside the archive that contains the config. */
 export const configFolder = 'etc/vzdump';
 
-/** Where the archive goes: a file, or a datastore. */
+/** Destination of the archive: a file or a datastore. */
 export interface ArchiveOutput {
-  /** Bytes that went in. */
+  /** Number of bytes written so far. */
   readonly taken: number;
   write(bytes: Buffer): Promise<void>;
 }
@@ -57,22 +60,32 @@ export interface ArchiveOutput {
 export interface ArchiveContainerOptions {
   readonly mode: BackupMode;
   readonly limit: RateLimit;
-  /** Patterns of files that are left out. */
+  /** Patterns of files to exclude from the backup. */
   readonly exclude: readonly string[];
-  /** Folder for a temporary copy of a container that runs; default: that of the node's data. */
+  /** Directory for the temporary copy of a running container. Defaults to the node's data directory. */
   readonly scratch?: string | undefined;
-  /** Only the files, each below its folder: mount points come where they are, and not at the end. */
+  /**
+   * Archives only the files, without the config, as a single tree. Mount points appear at their position in
+   * the tree instead of at the end.
+   */
   readonly asTree?: boolean;
   /**
-   * Is shown the tree, and makes the folder with the file `names`: what tar reads instead of all, each name with a zero behind it.
-   * Folders are named before what is in them. `own`: where the container's own files are, of which the tree may be a copy.
+   * Selects the files to archive. The callback scans `root`, creates `folder` and writes the file `names`
+   * into it: a list of NUL-terminated paths for tar, with each directory listed before its contents. `own` is
+   * the path of the container's original files, which differs from `root` if `root` is a copy.
    */
   readonly choose?: (root: string, folder: string, own: string) => Promise<void>;
-  /** `choose` leaves out what it knows from the last backup, so that little is read. */
+  /**
+   * True if `choose` skips files that are unchanged since the last backup, so that reading is expected to be
+   * quick.
+   */
   readonly isShort?: boolean;
 }
 
-/** Volumes that a backup has: the root file system, and mount points with `backup=1`. */
+/**
+ * Splits the volumes into included and excluded ones. A backup includes the root file system and mount points
+ * with `backup=1`.
+ */
 export function volumesInBackup(properties: ConfigProperties): {
   readonly included: readonly ContainerVolume[];
   readonly excluded: readonly ContainerVolume[];
@@ -82,7 +95,7 @@ export function volumesInBackup(properties: ConfigProperties): {
   return { included: volumes.filter(isIncluded), excluded: volumes.filter((one) => !isIncluded(one)) };
 }
 
-/** Writes the archive. The caller holds the container. */
+/** Writes the archive. The caller must hold the guest lock. */
 export async function archiveContainer(
   services: GuestServices,
   vmid: number,
@@ -110,7 +123,7 @@ export async function archiveContainer(
       }),
     );
   }
-  // It may shut down during the first copy.
+  // The container may shut down during the first copy pass.
   const suspended = (work: () => Promise<void>) =>
     isRunning(services.paths, vmid) ? whileFrozen(services, vmid, task, work) : work();
   if (!options.isShort && (await copyFirst(owner, included, options, task, suspended, readFrom))) return;
@@ -138,7 +151,10 @@ async function copyFirst(
   }
 }
 
-/** Storages without snapshots leave the mode `suspend`, as in Proxmox VE. */
+/**
+ * Returns false and logs the reason if the volumes cannot be snapshotted. The backup then falls back to
+ * `suspend` mode, as in Proxmox VE.
+ */
 async function canSnapshot(
   services: GuestServices,
   properties: ConfigProperties,
@@ -161,7 +177,7 @@ async function whileFrozen(
   work: () => Promise<void>,
 ): Promise<void> {
   const cgroup = containerCgroup(vmid, services.settings.controlGroup);
-  // Somebody has suspended it, and it stays so.
+  // The container is already suspended, so do not thaw it afterward.
   if (cgroup.frozen()) return work();
   task.undo(thawContainerUndo, { vmid });
   const begin = performance.now();
@@ -178,7 +194,10 @@ async function whileFrozen(
   );
 }
 
-/** The file systems that the container itself has open: the very same, so that nothing is missing that it has not written out. */
+/**
+ * Mounts the same file system instances that the running container uses, so that the backup includes data
+ * that has not been flushed to disk.
+ */
 function asMounted(services: GuestServices, vmid: number): MountHow {
   return async ({ key, value }, target) => {
     const monitor = monitorProcess(services.paths, vmid)?.pid;
@@ -192,16 +211,21 @@ function asMounted(services: GuestServices, vmid: number): MountHow {
         'state',
         msg('backup.notMounted')`'${key}' of the running container is not mounted.`,
       );
-    // Writable as it is there: the kernel has one state of a file system for all its mounts.
+    // Mount read-write, as the container does, because the kernel shares this state among all mounts of a
+    // file system.
     return ['-o', 'nodev,nosuid,noatime', device, target];
   };
 }
 
-/** The container's volumes, mounted by `how`, or a copy of all their files. */
+/**
+ * Source of the files to archive: either the container's volumes, mounted with `how`, or a temporary copy.
+ */
 interface TreeSource {
   readonly how?: MountHow | undefined;
   readonly copy?: CopiedTree;
-  /** Of a copy: where the files themselves are mounted, as long as somebody has to know. */
+  /**
+   * Mount path of the original files when reading from a copy. They stay mounted only if `choose` needs them.
+   */
   readonly own?: string;
 }
 
@@ -234,7 +258,8 @@ async function writeTrees(
     const points = mounted.flatMap(({ value }) => (value.mp === undefined ? [] : [`.${value.mp}`]));
     const whole = ['--one-file-system', '--directory=/config', `./${configFolder}`];
     const args = [...tarOptions, ...excludeOptions(exclude), ...(asTree ? [] : whole)];
-    // Nothing is mounted there but what the backup has.
+    // The list may cross file systems, because only the volumes included in the backup are mounted under the
+    // root.
     const listed = ['--no-recursion', '--null', `--files-from=/chosen/${namesFile}`];
     const trees = ['--directory=/rootfs', ...(choose ? listed : ['.']), ...(asTree ? [] : points)];
     const complaints: string[] = [];
@@ -261,8 +286,8 @@ async function writeTrees(
 }
 
 /**
- * Times of access and of changes to an inode are left out: no restore can set them, and with them a file that has only been read
- * would be stored again by a deduplicated backup.
+ * Options for tar. atime and ctime are omitted because a restore cannot set them, and because a deduplicated
+ * backup would otherwise store a file again after it had merely been read.
  */
 const tarOptions = [
   ...['--create', '--file=-', '--format=posix', '--sparse', '--numeric-owner', '--sort=name'],
@@ -273,7 +298,7 @@ const tarOptions = [
 
 const notKept: ReadonlySet<string> = new Set(['lock', 'parent', 'snaptime', 'snapstate']);
 
-/** The configuration as a backup has it, and the firewall's rules where there are some. */
+/** Returns the config as it is stored in a backup, plus the firewall rules if there are any. */
 export function containerDocuments(
   { store, settings }: GuestServices,
   vmid: number,
@@ -288,7 +313,7 @@ export function containerDocuments(
   ];
 }
 
-/** A folder with the configuration as it stands in the archive. */
+/** Writes the config files to a staging directory in the layout of the archive and returns its path. */
 async function writeConfig({ services, vmid, ids }: VolumeOwner, task: TaskContext): Promise<string> {
   const folder = stagingPath(services.paths.run);
   task.undo(stagedFileUndo, { path: folder });
@@ -299,13 +324,15 @@ async function writeConfig({ services, vmid, ids }: VolumeOwner, task: TaskConte
   return folder;
 }
 
-/** What the container's root has to read in its sandbox. */
+/**
+ * Makes the container's root user the owner of the directory, so that the user can read it in the sandbox.
+ */
 async function giveToRoot(folder: string, ids: VolumeOwner['ids']): Promise<void> {
   const { uid, gid } = rootOwner(ids) ?? { uid: 0, gid: 0 };
   const made = ['', ...(await readdir(folder, { recursive: true }))];
   for (const name of made.reverse()) {
     await chown(join(folder, name), uid, gid);
-    // The same bytes in each backup, which a deduplicated one stores once.
+    // Fixed timestamps keep these bytes identical across backups, so they are deduplicated.
     await utimes(join(folder, name), 0, 0);
   }
 }

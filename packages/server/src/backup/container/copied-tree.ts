@@ -1,6 +1,7 @@
 /**
- * A copy of a running container's files for its backup, on storages without snapshots: all of them are copied while it runs, and what has
- * changed since then while it is suspended. So it stands still for moments, and not until its backup is complete.
+ * Creates a temporary copy of a running container's files, for backups on storages without snapshots. The
+ * first pass copies everything while the container runs. The second pass copies the changes while it is
+ * suspended. This keeps the container suspended only briefly instead of for the entire backup.
  */
 import { chown, mkdir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,25 +19,29 @@ import type { TaskContext } from '../../tasks/task.ts';
 
 export interface CopiedTree {
   readonly path: string;
-  /** Bytes that the files take. */
+  /** Disk usage of the files in bytes. */
   readonly size: number;
 }
 
 export interface CopyWish {
   /** Where the files of the running container are mounted. */
   readonly root: string;
-  /** Folder for the copy. */
+  /** Directory in which to create the copy. */
   readonly place: string;
-  /** Bytes a second while the container runs; undefined for no limit. */
+  /** Rate limit for the first pass in bytes per second, or undefined for no limit. */
   readonly rate?: number | undefined;
 }
 
-/** Part of the file system that has to stay free beside the copy: guests may be writing to the same one. */
+/**
+ * Fraction of the file system that must remain free after copying, because guests may be writing to the same
+ * file system.
+ */
 const reserve = 0.05;
 
 /**
- * Gives `work` the copy. False, and nothing done, when there is no room for it. `suspended` runs the second pass while the container
- * stands still; nothing of it is in use from then on.
+ * Creates the copy and passes it to `work`. Returns false without copying if there is not enough free space.
+ * `suspended` must run the second pass while the container is suspended. The original files are not read
+ * after that pass.
  */
 export async function withCopiedTree(
   { ids }: VolumeOwner,
@@ -55,7 +60,7 @@ export async function withCopiedTree(
     );
     return false;
   }
-  // Closed to everybody: programs with the rights of their owner are in there.
+  // The directory is private because the copy contains setuid programs.
   const folder = stagingPath(place);
   const path = join(folder, 'tree');
   task.undo(stagedFileUndo, { path: folder });
@@ -77,18 +82,18 @@ export async function withCopiedTree(
 
 async function sizeOf(root: string, ids: VolumeOwner['ids'], { signal }: TaskContext): Promise<number> {
   const args = ['--summarize', '--block-size=1', '/rootfs'];
-  // Files vanish meanwhile.
+  // Accept exit code 1, because files can disappear during the scan.
   const { stdout } = await runInRoot({ root, ids }, '/usr/bin/du', args, { okCodes: [0, 1], signal });
   return Number.parseInt(stdout, 10);
 }
 
 const options = [
   ...['--archive', '--hard-links', '--acls', '--xattrs', '--sparse', '--numeric-ids', '--delete'],
-  // Times are compared to the nanosecond: a file can change twice within a second.
+  // Compare timestamps with nanosecond precision, because a file can change twice within a second.
   ...['--modify-window=-1', '--exclude=lost+found'],
 ];
 
-/** Exit codes of rsync: some files could not be read; some have vanished. Both are left to the second pass. */
+/** rsync exit codes for unreadable (23) and vanished (24) files. The second pass handles those files. */
 const incomplete = [23, 24];
 
 async function synchronize(
@@ -100,9 +105,9 @@ async function synchronize(
 ): Promise<void> {
   const mounted = (await readMounts()).map(({ point }) => point);
   const own = mounted.filter((point) => point === from || point.startsWith(`${from}/`));
-  // What programs change in memory gets its time when it is written out.
+  // Flush first, so that the timestamps reflect changes that programs made in memory.
   await run('sync', ['--file-system', from, ...own]);
-  // Nobody but the node can make devices for an unprivileged container.
+  // An unprivileged container cannot create device nodes. Only the host can.
   const all = [...options, ...(ids.length > 0 ? ['--no-devices'] : []), ...args, '/source/', '/rootfs/'];
   const sandbox = { root: to, ids, folder: '/', read: { '/source': from } };
   await runInRoot(sandbox, '/usr/bin/rsync', all, { okCodes, signal }).catch((error: unknown) => {

@@ -1,9 +1,12 @@
-/** Files that a backup of a container leaves out, as options of tar. */
+/** Builds the tar options that exclude files from a container backup. */
 
-/** What nobody misses after a restore. */
+/** Temporary files and PID files, which are not needed after a restore. */
 export const standardExcludes: readonly string[] = ['/tmp/?*', '/var/tmp/?*', '/var/run/?*.pid'];
 
-/** A pattern that begins with `/` means that place, any other one a name in every folder. */
+/**
+ * Converts exclude patterns to tar options. A pattern that starts with `/` is anchored at the root. Any other
+ * pattern matches in every directory.
+ */
 export function excludeOptions(patterns: readonly string[]): string[] {
   const isPlace = (pattern: string) => pattern.startsWith('/');
   const places = patterns.filter(isPlace).map((pattern) => `--exclude=.${pattern}`);

@@ -1,4 +1,4 @@
-/** A container made from its backup, by the code that makes containers from templates. */
+/** Restores a container from a backup, using the same code that creates containers from templates. */
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -36,24 +36,24 @@ import { pxarAsTar } from './pxar/reader.ts';
 
 export interface RestoreContainerOptions extends Pick<CreateOptions, 'pace' | 'ignoresErrors'> {
   readonly source: BackupSource;
-  /** For all volumes; where they were when absent. */
+  /** Target storage for all volumes. If undefined, each volume is restored to its original storage. */
   readonly storage: string | undefined;
-  /** New MAC addresses: the original lives on. */
+  /** Generates new MAC addresses, so that the restored container can run alongside the original. */
   readonly unique: boolean;
-  /** Options that the caller wants otherwise than the backup has them. */
+  /** Config options that override the values in the backup. */
   readonly changes: ConfigProperties;
   /** Restores only what a temporary guest may have; see isolated-config.ts. */
   readonly isolated?: boolean;
-  /** Days for which the volumes of the container that is replaced are kept. */
+  /** Number of days to keep the volumes of the replaced container. */
   readonly keepReplaced?: number | undefined;
 }
 
-/** Size of a root file system of which the backup does not say one (GiB). */
+/** Size of a volume in GiB if the backup does not specify one. */
 const defaultSize = 8;
 
 /**
- * Fills the VMID, which is claimed or belongs to a stopped container that is replaced. That one loses its volumes only
- * when the new ones are complete. The caller holds the container's lock.
+ * Restores into a VMID that is either reserved or belongs to a stopped container, which is replaced. The old
+ * volumes are removed only after the new ones are complete. The caller must hold the guest lock.
  */
 export async function restoreContainer(
   services: GuestServices,
@@ -138,12 +138,12 @@ function retainedMounts(
   return retained;
 }
 
-/** The files of a deduplicated backup, as tar has them. */
+/** Returns the files of a deduplicated backup as a tar stream. */
 export async function* storedFiles(backup: StoredBackup): AsyncGenerator<Buffer> {
   const has = (name: string) => backup.files.some(({ filename }) => filename === name);
   const index = async (name: string) => DynamicIndex.decode(await backup.index(name));
   const stream = async (name: string) => new StoredStream(backup, await index(name));
-  // From earlier versions.
+  // Backups from earlier versions contain a tar archive instead of pxar.
   if (has('root.tar.didx')) yield* readStream(backup, await index('root.tar.didx'));
   else if (has('root.mpxar.didx'))
     yield* pxarAsTar(await stream('root.mpxar.didx'), await stream('root.ppxar.didx'));
@@ -152,7 +152,10 @@ export async function* storedFiles(backup: StoredBackup): AsyncGenerator<Buffer>
 
 const notKept = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;
 
-/** The configuration as for a new container: volumes ask for one of their size. */
+/**
+ * Converts the backed-up config to the options for a new container. Each volume becomes a request to allocate
+ * a volume of the same size.
+ */
 function newValues(
   { store }: GuestServices,
   properties: ConfigProperties,

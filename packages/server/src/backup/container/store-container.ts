@@ -1,6 +1,6 @@
 /**
- * Backup of a container into a datastore: its configuration, its files as a pxar archive that is cut into chunks, and the catalog
- * by which Proxmox Backup Server shows them.
+ * Backs up a container to a datastore. The backup contains the config, the files as a chunked pxar archive,
+ * and the catalog that Proxmox Backup Server uses to browse them.
  */
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
@@ -26,7 +26,7 @@ const rootArchive = 'root.pxar';
 
 export interface StoreContainerOptions
   extends Omit<ArchiveContainerOptions, 'asTree' | 'choose' | 'isShort'> {
-  /** The last backup of the container: what has not changed since is not read again. */
+  /** Previous backup of the container. Files that have not changed since then are not read again. */
   readonly last: StoredBackup | undefined;
 }
 
@@ -39,7 +39,7 @@ export async function storeContainer(
   const { vmid } = backup;
   for (const { name, text } of containerDocuments(services, vmid))
     await backup.addBlob(name === 'pct.fw' ? 'fw.conf' : name, Buffer.from(text));
-  // Lets a server use its chunks of the last backup again.
+  // Fetching the previous indexes lets the server reuse the chunks of the last backup.
   const all = [rootArchive, 'catalog.pcat1', journalName];
   const present = await Promise.all(
     all.map((name) => backup.previous(`${name}.didx`).catch(() => undefined)),
@@ -92,7 +92,7 @@ export async function storeContainer(
   );
 }
 
-/** Hands on what a program writes to work that reads. */
+/** Pipes the output of tar to a consumer that reads it as a stream. */
 class TarPipe implements ArchiveOutput {
   taken = 0;
   private readonly stream = new PassThrough({ highWaterMark: 1024 ** 2 });
@@ -101,7 +101,7 @@ class TarPipe implements ArchiveOutput {
   constructor(work: (bytes: ByteReader) => Promise<void>) {
     const bytes = new ByteReader(this.stream);
     this.done = work(bytes).then(async () => {
-      // Behind the end of the archive, tar fills up its last record.
+      // Drain the padding that tar writes after the end of the archive to fill its last record.
       for await (const _rest of bytes.rest());
     });
     this.done.catch(() => {});

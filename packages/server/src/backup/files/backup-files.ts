@@ -1,6 +1,6 @@
 /**
- * Single files in backups. Places are paths: `drive-scsi0/1/etc/motd` for a VM (disk, partition or logical volume, file),
- * `etc/motd` for a container.
+ * Lists and extracts individual files from backups. A path has the form `drive-scsi0/1/etc/motd` for a VM
+ * (disk, partition or logical volume, file) and `etc/motd` for a container.
  */
 import { chown, mkdir, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -22,7 +22,7 @@ import { withUnpackedDisk } from './unpacked-disk.ts';
 
 export interface PlaceInBackup {
   readonly backup: BackupSource;
-  /** '' for the top. */
+  /** Path inside the backup, or '' for the top level. */
   readonly place: string;
   readonly signal: AbortSignal;
 }
@@ -33,7 +33,7 @@ export interface NodeFolders {
 }
 
 export interface BackupEntry extends Omit<FoundFile, 'type'> {
-  /** `disk`: a disk, partition or logical volume. */
+  /** The type `disk` covers disks, partitions and logical volumes. */
   readonly type: FoundFile['type'] | 'disk';
 }
 
@@ -64,7 +64,10 @@ const withDisk = async <T>(
 ): Promise<T> =>
   typeof backup === 'string' ? withUnpackedDisk(run, backup, name, work) : work(await diskIn(backup, name));
 
-/** Puts a file, or a folder as an archive, into the spool. Gives its names there and for the person who saves it. */
+/**
+ * Extracts a file, or a directory as an archive, into the spool directory. Returns its name in the spool and
+ * the suggested download name.
+ */
 export async function savePlace(
   folders: NodeFolders,
   { backup, place, signal }: PlaceInBackup,
@@ -106,7 +109,8 @@ async function packFolder(
   target: string,
   asTar: boolean,
 ): Promise<void> {
-  // Not in the spool, which is another user's: the sandbox could not get through. It is the same disk.
+  // The spool belongs to another user, so the sandbox cannot access it. Stage in the run directory, which is
+  // on the same disk.
   const scratch = stagingPath(folders.run);
   const out = join(scratch, 'out');
   await mkdir(out, { recursive: true, mode: 0o700 });
@@ -154,7 +158,7 @@ async function partIn(disk: ServedDisk, name: string): Promise<ServedDisk> {
   throw new RyokanError('not-found', msg('backup.noSuchFile')`'${name}' is no file or folder in the backup`);
 }
 
-/** Of a container the whole place is a path. */
+/** Splits a path into disk, partition and file path. For a container, the entire path is the file path. */
 function partsIn(
   place: string,
   isContainer = false,

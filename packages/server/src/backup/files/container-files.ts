@@ -1,4 +1,6 @@
-/** Files in the backup of a container, read by tar in a sandbox. The whole archive goes by for each answer. */
+/**
+ * Reads files from a container backup by running tar in a sandbox. Every request scans the entire archive.
+ */
 import { chmod, open } from 'node:fs/promises';
 import { compressionOf, unpacker } from '../../guests/lxc/template/compression.ts';
 import { type RunOptions, run } from '../../host/process/exec.ts';
@@ -11,10 +13,10 @@ import type { FoundFile } from './file-system.ts';
 
 const memory = 2 * 1024 ** 3;
 
-/** Beside the tree, the archive has the configuration in here. */
+/** Directory in the archive that holds the config. It is not part of the container's files. */
 const notShown = 'etc/vzdump';
 
-/** What is in a folder (`etc/ssh`, '' for the root) of the container. */
+/** Lists a directory of the container, such as `etc/ssh`, or '' for the root. */
 export async function listContainerFolder(
   backup: BackupSource,
   scratch: string,
@@ -35,7 +37,10 @@ export async function listContainerFolder(
   return [...found.values()];
 }
 
-/** Writes a file's content to an open file of this process, or a folder with all in it into `folder`. */
+/**
+ * Writes a file's content to the file descriptor `target.file`, or extracts a directory recursively into
+ * `target.folder`.
+ */
 export async function extractFromContainer(
   backup: BackupSource,
   scratch: string,
@@ -66,7 +71,7 @@ async function runTar(
       '--file=-',
       ...args,
     ]);
-    // 2: device nodes cannot be made in there, and nobody wants them.
+    // Accept exit code 2, because the sandbox cannot create device nodes and they are not needed.
     await run(command.program, command.args, { ...options, stdin, untilGone: true, okCodes: [0, 2] });
   };
   if (typeof backup !== 'string')
@@ -79,7 +84,10 @@ async function runTar(
   }
 }
 
-/** `-rw-r--r-- 0/0 5 2026-01-31 10:20:30 ./etc/motd`, with ` -> target` behind a link. */
+/**
+ * Parses a line such as `-rw-r--r-- 0/0 5 2026-01-31 10:20:30 ./etc/motd`. A symbolic link is followed by
+ * ` -> target`.
+ */
 export function parseTarLine(
   line: string,
 ): (Omit<FoundFile, 'name'> & { readonly path: string }) | undefined {
@@ -91,14 +99,16 @@ export function parseTarLine(
   if (path === '' || path === '.') return undefined;
   const types = { d: 'folder', l: 'link', '-': 'file', h: 'file' } as const;
   const type = types[kind as keyof typeof types] ?? 'other';
-  // There is no time zone in the sandbox.
+  // The sandbox has no time zone configured, so timestamps are in UTC.
   const seconds = Math.floor(Date.parse(`${date}T${time}Z`) / 1000);
   return { path, type, size: /^\d+$/.test(size ?? '') ? Number(size) : 0, time: seconds };
 }
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', '\\': '\\', ' ': ' ' };
 
-/** tar writes unusual characters as `\n` or by their bytes: `\346`. */
+/**
+ * Decodes the escapes that tar uses for special characters: C-style escapes and octal bytes such as `\346`.
+ */
 function unescaped(text: string): string {
   const bytes: Buffer[] = [];
   for (const [part] of text.matchAll(/\\[0-7]{3}|\\.|[^\\]+/gs)) {

@@ -1,4 +1,7 @@
-/** Files on a guest's file system, read by 7-Zip in a sandbox: the node's kernel never mounts what a guest has written. */
+/**
+ * Reads files from a guest's file system by running 7-Zip in a sandbox, so that the host kernel never mounts
+ * data written by a guest.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
@@ -9,14 +12,14 @@ export interface FoundFile {
   readonly name: string;
   readonly type: 'file' | 'folder' | 'link' | 'other';
   readonly size: number;
-  /** Seconds since the epoch. */
+  /** Modification time in seconds since the epoch. */
   readonly time?: number;
 }
 
 const program = '/usr/bin/7zz';
 const limits = { memory: 4 * 1024 ** 3, cpu: 600 };
 
-/** What is in a folder (`etc/ssh`, '' for the root) of the file system in `image`. */
+/** Lists a directory of the file system in `image`, such as `etc/ssh`, or '' for the root. */
 export async function listFolder(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
   if (await isForGrub(image)) return listByGrub(image, folder, signal);
   const prefix = folder === '' ? '' : `${folder}/`;
@@ -29,7 +32,10 @@ export async function listFolder(image: string, folder: string, signal: AbortSig
   });
 }
 
-/** Writes a file's content to an open file of this process, or a folder as an archive. */
+/**
+ * Writes a file's content to the file descriptor `target.file`, or extracts a directory recursively into
+ * `target.folder`.
+ */
 export async function extract(
   image: string,
   path: string,
@@ -54,7 +60,7 @@ async function runOn(
   const sandbox = { ...limits, read: { '/image': image }, ...(write ? { write } : {}) };
   const command = await sandboxed(sandbox, program, args);
   const options = { signal, untilGone: true, ...(stdout === undefined ? {} : { stdout }) };
-  // 1: a warning, such as a link that leads nowhere.
+  // Exit code 1 is a warning, for example about a dangling symbolic link.
   return run(command.program, command.args, { ...options, okCodes: [0, 1] }).catch((cause: unknown) => {
     if (!(cause instanceof ExecError) || signal.aborted) throw cause;
     const isUnknown = /Cannot open the file as archive|Can not open/i.test(cause.stderr);
@@ -76,7 +82,7 @@ interface Listed extends Omit<FoundFile, 'name'> {
   readonly path: string;
 }
 
-/** Blocks of `Key = value`, an empty line between them. */
+/** Parses a 7-Zip listing, which consists of blocks of `Key = value` lines separated by empty lines. */
 export function parseListing(text: string): Listed[] {
   return text.split(/\n\n+/).flatMap((block) => {
     const values = new Map(
@@ -95,7 +101,7 @@ export function parseListing(text: string): Listed[] {
         : /^[bcps]/.test(mode)
           ? ('other' as const)
           : ('file' as const);
-    // There is no time zone in the sandbox.
+    // The sandbox has no time zone configured, so timestamps are in UTC.
     const time = Date.parse(`${values.get('Modified')?.slice(0, 19).replace(' ', 'T')}Z`);
     return [
       {

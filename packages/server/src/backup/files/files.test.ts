@@ -1,4 +1,4 @@
-/** Partitions and logical volumes as programs write them, and what 7-Zip says of files. */
+/** Tests the parsing of partition tables, LVM metadata and the file listings of 7-Zip, tar and GRUB. */
 import { expect, test, vi } from 'vitest';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { parseTarLine } from './container-files.ts';
@@ -12,7 +12,7 @@ const mib = 1024 ** 2;
 
 const sector = 512;
 
-/** A disk of 64 MiB with these sectors; all others are zeros. */
+/** Returns a 64 MiB disk that contains the given sectors and zeros everywhere else. */
 function diskOf(sectors: ReadonlyMap<number, Buffer>): ServedDisk {
   return {
     size: 64 * mib,
@@ -42,7 +42,7 @@ function table(...entries: readonly Entry[]): Buffer {
   return data;
 }
 
-/** What reads of the first byte of each part arrive at. */
+/** Returns the name of each partition, the marker in its first sector, and its size in sectors. */
 async function found(sectors: ReadonlyMap<number, Buffer>): Promise<[string, number, number][]> {
   const disk = diskOf(sectors);
   const parts: [string, number, number][] = [];
@@ -53,7 +53,7 @@ async function found(sectors: ReadonlyMap<number, Buffer>): Promise<[string, num
   return parts;
 }
 
-/** Its number stands at the beginning of a sector. */
+/** Returns sectors that each start with their own sector number as a marker. */
 function marked(...numbers: readonly number[]): [number, Buffer][] {
   return numbers.map((number) => {
     const data = Buffer.alloc(4);
@@ -155,7 +155,7 @@ test('linear logical volumes are found by the metadata', () => {
       ],
     },
   ]);
-  // A volume that would reach behind the disk is none.
+  // A volume that extends past the end of the disk is ignored.
   expect(volumesIn(own, id, 20 * mib)).toEqual([]);
 });
 

@@ -1,4 +1,7 @@
-/** Files on XFS and btrfs, which 7-Zip does not know: read in the same sandbox by the file systems of the boot loader GRUB. */
+/**
+ * Reads files from XFS and btrfs, which 7-Zip does not support, by running GRUB's file system drivers in the
+ * same sandbox.
+ */
 import { mkdir, open, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type RunOptions, run } from '../../host/process/exec.ts';
@@ -8,7 +11,7 @@ import type { FoundFile } from './file-system.ts';
 const program = '/usr/bin/grub-fstest';
 const limits = { memory: 4 * 1024 ** 3, cpu: 600 };
 
-/** What stands at which place of such a file system. */
+/** Magic strings of XFS and btrfs, with their offsets. */
 const signatures = [
   { offset: 0, text: 'XFSB' },
   { offset: 0x1_00_40, text: '_BHRfS_M' },
@@ -27,7 +30,7 @@ export async function isForGrub(image: string): Promise<boolean> {
   }
 }
 
-/** GRUB's name of a file or folder in the image. */
+/** Returns the GRUB path of a file or directory in the image. */
 const placeOf = (path: string): string => `(loop0)/${path}`;
 
 export async function listByGrub(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
@@ -36,12 +39,15 @@ export async function listByGrub(image: string, folder: string, signal: AbortSig
   return parseGrubListing(stdout);
 }
 
-/** Lines `300000       20261224094006 name`; folders have `DIR` and a slash behind their name. Links are what they lead to. */
+/**
+ * Parses lines such as `300000       20261224094006 name`. A directory has `DIR` instead of a size, and a
+ * slash after its name. Symbolic links are listed as their targets.
+ */
 export function parseGrubListing(text: string): FoundFile[] {
   return text.split('\n').flatMap((line) => {
     const [, size, year, month, day, hour, minute, second, name = '', slash] =
       /^(DIR|\d+) +(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d) (.+?)(\/?)$/.exec(line) ?? [];
-    // A damaged or hostile file system may have any names.
+    // A corrupt or malicious file system can contain arbitrary names.
     if (size === undefined || name === '.' || name === '..' || name.includes('/')) return [];
     const parts = [Number(month) - 1, day, hour, minute, second].map(Number) as [number, number, number];
     const time = Date.UTC(Number(year), ...parts) / 1000;
@@ -68,7 +74,7 @@ export async function extractByGrub(
       else files.set(`${folder}/${name}`, time);
     }
   }
-  // It copies one file at a time.
+  // `grub-fstest` copies only one file per invocation.
   const each = ['--null', '--no-run-if-empty', '--max-args=2', '--max-procs=2', program, '/image', 'cp'];
   const input = [...files.keys()].map((file) => `${placeOf(file)}\0/out/${file}\0`).join('');
   await grub(image, '/usr/bin/xargs', each, { signal, input }, { '/out': target.folder });

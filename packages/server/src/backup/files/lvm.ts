@@ -1,13 +1,14 @@
 /**
- * Logical volumes of LVM2 on one physical volume, found by its own metadata. Those that are linear and lie on it alone; others
- * (thin, mirrored, on several disks) are left out. Format: lvm2, lib/format_text/layout.h.
+ * Finds the LVM2 logical volumes on a physical volume by parsing its metadata. Only linear volumes that are
+ * entirely on this physical volume are supported. Thin, mirrored and multi-disk volumes are skipped. The
+ * format is defined in lib/format_text/layout.h of lvm2.
  */
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import type { Slice } from './sliced-disk.ts';
 
 const sector = 512;
 const areaMagic = ' LVM2 x[5A%r0N*>';
-/** Far more than any metadata takes. */
+/** Size limit for the metadata text, far above any realistic size. */
 const longestText = 4 * 1024 ** 2;
 
 type Value = string | number | readonly (string | number)[] | Section;
@@ -16,12 +17,12 @@ interface Section {
 }
 
 export interface LogicalVolume {
-  /** `vg0-root` */
+  /** Volume group and volume name, such as `vg0-root`. */
   readonly name: string;
   readonly slices: readonly Slice[];
 }
 
-/** Undefined when the disk is no physical volume. Throws for one that is damaged. */
+/** Returns undefined if the disk is not a physical volume. Throws if the physical volume is corrupt. */
 export async function logicalVolumes(disk: ServedDisk): Promise<LogicalVolume[] | undefined> {
   if (disk.size < 8 * sector) return undefined;
   const labels = await disk.read(0, 4 * sector);
@@ -37,7 +38,10 @@ const isLabel = (data: Buffer, place: number): boolean =>
   data.toString('latin1', place, place + 8) === 'LABELONE' &&
   data.toString('latin1', place + 24, place + 32) === 'LVM2 001';
 
-/** Two lists of places, each ended by zeros: data, then metadata. */
+/**
+ * Returns the offset of the first metadata area. The header has two zero-terminated lists: data areas, then
+ * metadata areas.
+ */
 function metadataArea(data: Buffer, begin: number): number | undefined {
   let place = begin;
   while (data.readBigUInt64LE(place) !== 0n) place += 16;
@@ -51,7 +55,7 @@ async function textOf(disk: ServedDisk, area: number): Promise<string> {
   const [areaSize, offset, size] = [32, 40, 48].map((place) => Number(header.readBigUInt64LE(place)));
   if (!areaSize || !offset || !size || size > longestText || offset > areaSize)
     throw new Error('a damaged metadata area');
-  // The text goes round in the area, whose first sector is its header.
+  // The area is a ring buffer. The text wraps around to just after the header in the first sector.
   const first = Math.min(size, areaSize - offset);
   const parts = [await disk.read(area + offset, first)];
   if (first < size) parts.push(await disk.read(area + sector, size - first));
@@ -90,7 +94,7 @@ function slicesOf(lv: Section, pv: string, begin: number, extent: number): Slice
 const isSection = (value: Value | undefined): value is Section =>
   typeof value === 'object' && !Array.isArray(value);
 
-/** `name { key = value … }`, with `#` before comments. */
+/** Parses the LVM text format `name { key = value … }`, in which `#` starts a comment. */
 export function parseMetadata(text: string): Section {
   const words = text.replaceAll(/#[^\n"]*$/gm, '').match(/"(?:[^"\\]|\\.)*"|[{}=[\],]|[^\s{}=[\],"]+/g) ?? [];
   let place = 0;

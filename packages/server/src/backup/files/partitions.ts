@@ -1,13 +1,13 @@
 /**
- * The partitions and logical volumes on a disk. What stands there is the guest's: every number is checked against the disk, and
- * what makes no sense is left out.
+ * Finds the partitions and logical volumes on a disk. The guest controls this data, so every number is
+ * checked against the disk size and invalid entries are skipped.
  */
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { logicalVolumes } from './lvm.ts';
 import { SlicedDisk } from './sliced-disk.ts';
 
 export interface DiskPart {
-  /** `1` for a partition, `vg0-root` for a logical volume, `disk` for a disk without partitions. */
+  /** Partition number such as `1`, logical volume such as `vg0-root`, or `disk` for an unpartitioned disk. */
   readonly name: string;
   readonly disk: ServedDisk;
 }
@@ -17,7 +17,7 @@ const mostParts = 128;
 const extended: ReadonlySet<number> = new Set([0x05, 0x0f, 0x85]);
 const gptMark = 0xee;
 
-/** In order of the table. */
+/** Returns the partitions and logical volumes in partition table order. */
 export async function partsOf(disk: ServedDisk): Promise<DiskPart[]> {
   const table = await partitionsOf(disk);
   const parts = table.length === 0 ? [{ name: 'disk', disk }] : table;
@@ -45,7 +45,7 @@ async function partitionsOf(disk: ServedDisk): Promise<DiskPart[]> {
   return parts;
 }
 
-/** FAT and NTFS have the same mark at the end of their first sector. */
+/** Detects FAT and NTFS boot sectors, which end in the same signature as an MBR. */
 const isFileSystem = (first: Buffer): boolean =>
   /^(?:NTFS {4}|MSDOS|mkfs\.fat|EXFAT {3})/.test(first.toString('latin1', 3, 11)) ||
   /^FAT/.test(first.toString('latin1', 54, 57)) ||
@@ -67,7 +67,10 @@ function add(disk: ServedDisk, parts: DiskPart[], name: string, start: number, c
   parts.push({ name, disk: new SlicedDisk(disk, [{ offset, length }]) });
 }
 
-/** A chain of tables, each with one partition and where the next table is. */
+/**
+ * Follows the chain of extended boot records. Each record describes one partition and points to the next
+ * record.
+ */
 async function logicalPartitions(disk: ServedDisk, begin: number): Promise<DiskPart[]> {
   const parts: DiskPart[] = [];
   let table = begin;

@@ -1,4 +1,7 @@
-/** A disk of this process as a file of the node, for programs that know nothing else: QEMU's storage daemon shows it by FUSE. */
+/**
+ * Exposes an in-process disk as a host file, for programs that can only read files. `qemu-storage-daemon`
+ * exports the disk through FUSE.
+ */
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,10 +11,10 @@ import { ExecError, run } from '../../host/process/exec.ts';
 import { NbdServer, type ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 
-/** Until the file has the size of the disk (ms). */
+/** Timeout in ms for the exported file to reach the size of the disk. */
 const patience = 20_000;
 
-/** `folder`: the node's own, for sockets. */
+/** Runs `work` with the path of the exported file. `folder` is the node's private directory for sockets. */
 export async function withServedFile<T>(
   folder: string,
   disk: ServedDisk,
@@ -26,7 +29,7 @@ export async function withServedFile<T>(
   const done = new AbortController();
   const source = `driver=nbd,node-name=nbd,read-only=on,server.type=unix,server.path=${socket},export=disk`;
   const share = `type=fuse,id=file,node-name=disk,mountpoint=${file},writable=off,allow-other=on`;
-  // It goes with this process, whatever ends that.
+  // `--pdeathsig` terminates the daemon when this process exits for any reason.
   const shown = run(
     'setpriv',
     [

@@ -1,8 +1,8 @@
-/** A part of a disk, or several parts behind each other, as a disk of its own. */
+/** Presents one or more concatenated ranges of a disk as a separate disk. */
 import type { Extent } from '../../storage/nbd/client.ts';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 
-/** Bytes of the disk below. */
+/** A byte range of the underlying disk. */
 export interface Slice {
   readonly offset: number;
   readonly length: number;

@@ -39,7 +39,7 @@ it('says what to do about a disk that is not unpacked', async () => {
   });
 });
 
-/** A task that notes what it would take back. */
+/** Returns a fake task that records the paths of its undo steps in `undone`. */
 function taskOf(
   undone: unknown[],
   signal = new AbortController().signal,
@@ -59,7 +59,7 @@ function taskOf(
   };
 }
 
-/** Two disks of 64 MiB; the second one has data in its first and last cluster. */
+/** Writes an archive with two 64 MiB disks. The second disk has data in its first and last cluster. */
 async function writeArchive(path: string): Promise<void> {
   const clusters = 1024;
   const parts: Buffer[] = [];

@@ -1,6 +1,7 @@
 /**
- * Disks of archives, which can only be read from beginning to end. So that single files can be read, a task unpacks a disk into a
- * sparse image in the node's data folder; it stays for as long as it is used, and for some minutes more.
+ * Unpacks disks from archives, which can only be read sequentially. To allow access to individual files, a
+ * task writes a disk to a sparse image in the node's data directory. The image is kept while it is in use and
+ * for a few minutes afterward.
  */
 import { createHash } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
@@ -18,27 +19,33 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { RestoredDisk } from '../vm/restore-disk.ts';
 import { withVmSource } from '../vm/vm-source.ts';
 
-/** Where the images are; `run`: the node's own folder. */
+/** Returns the directory of the unpacked images. `run` is the node's run directory. */
 const folderIn = (run: string): string => join(run, 'unpacked');
 
-/** Time after the last use (ms). */
+/** Time to keep an image after its last use, in ms. */
 const keptFor = 15 * 60_000;
-/** How often a use is noted, and unused images are looked for (ms). */
+/** Interval in ms for recording that an image is in use and for removing unused images. */
 const every = 60_000;
 
-/** Part of the file system that stays free: the node and its guests may be writing to the same one. */
+/**
+ * Fraction of the file system that must remain free, because the node and its guests may be writing to the
+ * same file system.
+ */
 const reserve = 0.05;
-/** Bytes between two looks at the free space. */
+/** Number of bytes between two checks of the free space. */
 const lookEvery = 64 * 1024 ** 2;
 
-/** The name changes with the archive, so that an image is never taken for that of another one. */
+/**
+ * Returns the image path. It depends on the archive's path, mtime and size, so an image is never mistaken for
+ * that of another archive.
+ */
 async function imageOf(run: string, archive: string, device: string): Promise<string> {
   const { mtimeMs, size } = await stat(archive);
   const facts = JSON.stringify([archive, mtimeMs, size, device]);
   return join(folderIn(run), createHash('sha256').update(facts).digest('hex'));
 }
 
-/** Rejects with 'state' when the disk is not unpacked. */
+/** Runs `work` on an unpacked disk. Rejects with 'state' if the disk has not been unpacked. */
 export async function withUnpackedDisk<T>(
   run: string,
   archive: string,
@@ -87,7 +94,10 @@ async function usedDisk(file: FileHandle): Promise<ServedDisk> {
   };
 }
 
-/** Makes the image, unless it is there. Rejects with 'no-space' before the disk below it is full. */
+/**
+ * Creates the image unless it already exists. Rejects with 'no-space' before the underlying file system fills
+ * up.
+ */
 export async function unpackDisk(
   run: string,
   archive: string,
@@ -144,11 +154,14 @@ async function demandRoom(folder: string): Promise<void> {
   );
 }
 
-/** Removes what nobody has used since `before` (ms since the epoch). What is being read stays readable. */
+/**
+ * Removes the images that have not been used since `before` (ms since the epoch). Readers that have an image
+ * open are not affected.
+ */
 export async function removeUnpacked(run: string, before: number): Promise<void> {
   const folder = folderIn(run);
   for (const name of await readdir(folder).catch(() => [])) {
-    // Those belong to their tasks.
+    // Staging files are cleaned up by their tasks.
     if (name.startsWith(stagingPrefix)) continue;
     const path = join(folder, name);
     const stats = await stat(path).catch(() => undefined);
@@ -156,7 +169,7 @@ export async function removeUnpacked(run: string, before: number): Promise<void>
   }
 }
 
-/** Removes all images, and from then on those that are no longer used. Gives what ends that. */
+/** Removes all images, then periodically removes unused ones. Returns a function that stops the cleanup. */
 export function tidyUnpacked(run: string): () => void {
   const remove = guarded('unpacked disks', (before: number) => void removeUnpacked(run, before));
   remove(Date.now());

@@ -1,6 +1,6 @@
 /**
- * The configuration and all keys of this node beside its backups, so that one target is enough to rebuild it. Encrypted for the
- * recovery key, which the node does not have.
+ * Stores the node's config and all its keys next to its backups, so that a single backup target is enough to
+ * rebuild the node. The copy can only be decrypted with the recovery key, which the node does not have.
  */
 import { access, copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -18,7 +18,7 @@ import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { sealFile } from './sealed-file.ts';
 
-/** JSON: `{ "publicKey": "<hexadecimal>", "created": <seconds since the epoch> }` */
+/** Path of the JSON document `{ "publicKey": "<hexadecimal>", "created": <seconds since the epoch> }`. */
 export const recoveryKeyPath = 'recovery-key.json';
 
 export interface KnownKey {
@@ -33,12 +33,15 @@ export function knownKey(store: ConfigStore): KnownKey | undefined {
 
 export const copyName = (node: string): string => `ryokan-node-${node}.sealed`;
 
-/** What a node is made of besides `config.db`, below its data folder. */
+/** Files and directories in the data directory that are backed up in addition to `config.db`. */
 const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm'];
-/** Of the machine: to look things up, not to be put back. */
+/** Host files that are included for reference only and are not meant to be restored. */
 const machineFiles = ['/etc/network/interfaces', '/etc/hosts', '/etc/fstab'];
 
-/** Puts the copy into the folder of the storage's backups. What goes wrong is a warning: the guests are backed up. */
+/**
+ * Stores the copy next to the storage's backups. A failure is only a warning, because the guest backups are
+ * unaffected.
+ */
 export async function keepNodeCopy(services: Services, storage: string, task: TaskContext): Promise<void> {
   const key = knownKey(services.store);
   if (!key) {
@@ -68,7 +71,7 @@ export async function keepNodeCopy(services: Services, storage: string, task: Ta
   }
 }
 
-/** To a server or bucket, by way of this node. */
+/** Stages the copy on this node and uploads it to a backup server or bucket. */
 async function sendCopy(
   services: Services,
   datastore: Datastore,

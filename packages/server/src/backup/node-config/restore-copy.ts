@@ -1,10 +1,15 @@
-/** The way back from the copy of a node. No database here: `./ryokan restore-node` uses this before a node runs. */
+/**
+ * Restores a node from its config backup. This module must not use the database, because
+ * `./ryokan restore-node` runs before a node is started.
+ */
 import { mkdir, rm } from 'node:fs/promises';
 import { run } from '../../host/process/exec.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { unsealFile } from './sealed-file.ts';
 
-/** Makes a node's data folder of a copy. Rejects when the key is wrong; `folder` is new or empty. */
+/**
+ * Recreates a node's data directory from a copy. `folder` must be new or empty. Rejects if the key is wrong.
+ */
 export async function restoreNodeCopy(copy: string, key: string, folder: string): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o711 });
   const archive = stagingPath(folder);

@@ -1,4 +1,4 @@
-/** Copies of a node: only the recovery key opens them. */
+/** Checks that a node's config backup can only be decrypted with the recovery key. */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -1,12 +1,11 @@
 /**
- * Files that can be written by everybody who has the public key, and read with the recovery key alone (X25519, HKDF-SHA-256,
- * AES-256-GCM):
- *
- *     "RYOKAN1\n"  8 bytes
- *     public key of this file  32
- *     initialization vector  12
- *     encrypted content
- *     authentication tag  16
+ * Encrypts files with a public key so that only the recovery key can decrypt them (X25519, HKDF-SHA-256,
+ * AES-256-GCM). The file layout is:
+ * - magic string "RYOKAN1" and a newline (8 bytes)
+ * - ephemeral public key (32 bytes)
+ * - initialization vector (12 bytes)
+ * - encrypted content
+ * - authentication tag (16 bytes)
  */
 import {
   createCipheriv,
@@ -30,15 +29,15 @@ const magic = Buffer.from('RYOKAN1\n');
 const [keySize, ivSize, tagSize] = [32, 12, 16];
 const headSize = magic.length + keySize + ivSize;
 
-/** What stands before the 32 bytes of a key in the encodings that Node.js reads (RFC 8410). */
+/** DER prefixes that turn a raw 32-byte key into the encodings that Node.js accepts (RFC 8410). */
 const privatePrefix = Buffer.from('302e020100300506032b656e04220420', 'hex');
 const publicPrefix = Buffer.from('302a300506032b656e032100', 'hex');
 const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
 export interface RecoveryKey {
-  /** For people: 52 letters and digits in groups of four. */
+  /** Human-readable form of the secret key: 52 letters and digits in groups of four. */
   readonly text: string;
-  /** Hexadecimal; no secret. */
+  /** Hex-encoded public key. It is not secret. */
   readonly publicKey: string;
 }
 
@@ -47,7 +46,7 @@ export function newRecoveryKey(): RecoveryKey {
   return { text: textOf(secret), publicKey: publicOf(privateKey(secret)).toString('hex') };
 }
 
-/** Throws 'parameter' for a text that is no key. */
+/** Derives the public key from a recovery key. Throws 'parameter' if the text is not a valid key. */
 export function publicKeyOf(text: string): string {
   return publicOf(privateKey(secretOf(text))).toString('hex');
 }
@@ -70,7 +69,10 @@ export async function sealFile(source: string, target: string, publicKey: string
   await pipeline(createReadStream(source), cipher, frame, output);
 }
 
-/** Rejects when the key is another one or the file is damaged; `target` is not to be used then. */
+/**
+ * Decrypts a sealed file. Rejects if the key is wrong or the file is corrupt, in which case `target` must not
+ * be used.
+ */
 export async function unsealFile(source: string, target: string, key: string): Promise<void> {
   const { size } = await stat(source);
   const file = await open(source, 'r');

@@ -1,4 +1,6 @@
-/** Reads a backup through the program that unpacks it. Which one that is, the first bytes say. */
+/**
+ * Reads a backup through an external decompressor. The format is detected from the first bytes of the file.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open } from 'node:fs/promises';
@@ -16,7 +18,7 @@ const unpackers: Readonly<Record<Compression, readonly [string, ...string[]]>> =
   lzo: ['lzop', '--decompress', '--stdout'],
 };
 
-/** Gives the unpacked content to `work`, which need not read all of it. */
+/** Passes the decompressed content to `work`, which does not have to read all of it. */
 export async function withUnpacked<T>(
   path: string,
   signal: AbortSignal | undefined,
@@ -48,7 +50,7 @@ export async function withUnpacked<T>(
       return await work(new ByteReader(child.stdout ?? Readable.from([])));
     } catch (error) {
       signal?.throwIfAborted();
-      // What ends too early has its reason there.
+      // If the decompressor failed, its stderr explains why the stream ended early.
       if (child.exitCode) throw unreadable(complaints, error);
       throw error;
     } finally {

@@ -1,4 +1,4 @@
-/** The configuration in a backup, without reading the disks. */
+/** Reads the guest config from a backup without reading the disks. */
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,7 +12,7 @@ import type { BackupSource } from './source.ts';
 
 export type ConfigFile = 'pct.conf' | 'pct.fw';
 
-/** `qemu-server.conf` */
+/** Returns the contents of `qemu-server.conf`. */
 export async function readVmConfig(source: BackupSource, signal?: AbortSignal): Promise<string> {
   const config =
     typeof source === 'string'
@@ -24,7 +24,7 @@ export async function readVmConfig(source: BackupSource, signal?: AbortSignal): 
   return config.toString('utf8');
 }
 
-/** A file of the configuration in a container's backup; undefined when it has none. */
+/** Returns a config file from a container backup, or undefined if the backup does not contain it. */
 export async function readContainerConfig(
   source: BackupSource,
   file: ConfigFile,

@@ -9,6 +9,6 @@ test('replaced disks go when their time is over, and never once somebody has use
   const [first, second, third] = replaced;
   const unused = [undefined, 'local:100/a', 'local:100/b', 'local:100/c', 'local:100/other'];
   expect(sortReplaced(replaced, unused, 2000)).toEqual({ waiting: [third], due: [first, second] });
-  // Attached, or removed by hand.
+  // The other disks were attached again or removed manually.
   expect(sortReplaced(replaced, ['local:100/b'], 1500)).toEqual({ waiting: [second], due: [] });
 });

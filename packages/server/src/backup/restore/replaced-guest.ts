@@ -1,4 +1,4 @@
-/** What becomes of the disks of a guest that a backup is restored over. */
+/** Handles the existing disks of a guest when a backup is restored over it. */
 import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
@@ -52,7 +52,7 @@ export async function keepOldVolumes(
 
 const lookEvery = 3600_000;
 
-/** Looks for such disks as long as the node runs. Returns the function that ends it. */
+/** Periodically removes replaced disks that have expired. Returns a function that stops the timer. */
 export function expireReplaced(services: Services): () => void {
   const log = {
     log: (line: AnyText) => services.log.info(String(line)),
@@ -70,7 +70,10 @@ export function expireReplaced(services: Services): () => void {
 
 type Replaced = NonNullable<BackupState['replaced']>;
 
-/** Which of them still wait, and whose time is over. One that somebody has attached since is in use again, and stays for good. */
+/**
+ * Splits replaced disks into those still within their retention period and those that have expired. A disk
+ * that has been attached again is in neither list and is kept permanently.
+ */
 export function sortReplaced(
   replaced: Replaced,
   unused: readonly (string | undefined)[],
@@ -83,7 +86,7 @@ export function sortReplaced(
   };
 }
 
-/** Removes the disks of replaced guests whose time is over. */
+/** Removes the replaced disks whose retention period has expired. */
 async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'log' | 'warn'>): Promise<void> {
   const { store, settings } = services;
   for (const vmid of usedVmids(store)) {

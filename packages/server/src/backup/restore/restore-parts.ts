@@ -1,4 +1,6 @@
-/** Parts of a backup that go back into a guest that is there: a single disk, or the configuration without the disks. */
+/**
+ * Restores part of a backup into an existing guest: either a single disk, or the config without the disks.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
@@ -14,7 +16,10 @@ import { withVmSource } from '../vm/vm-source.ts';
 import { noConfig, readContainerConfig, readVmConfig } from './read-config.ts';
 import { type BackupSource, isOfVm } from './source.ts';
 
-/** `disk`: its key in the backup, `scsi0`. The caller holds the guest. Gives the volume id. */
+/**
+ * Restores a disk as an unused disk and returns its volume ID. `disk` is its key in the backup, such as
+ * `scsi0`. The caller must hold the guest lock.
+ */
 export async function restoreDisk(
   services: GuestServices,
   vmid: number,
@@ -43,7 +48,10 @@ export async function restoreDisk(
   });
 }
 
-/** The caller holds the guest, which is stopped. */
+/**
+ * Restores the config and leaves the disks unchanged. The guest must be stopped, and the caller must hold its
+ * lock.
+ */
 export async function restoreConfig(
   services: GuestServices,
   kind: GuestKind,

@@ -1,4 +1,7 @@
-/** A backup that is read: the path of an archive, or a deduplicated backup, wherever its datastore is. */
+/**
+ * A backup to read from: either the path of an archive or a deduplicated backup in a local or remote
+ * datastore.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated, isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,7 +15,7 @@ export type BackupSource = string | StoredBackup;
 export const isOfVm = (source: BackupSource): boolean =>
   isVmBackup(typeof source === 'string' ? source : source.name);
 
-/** Opens a backup for `work`. `archive`: its volume id, or the path of an archive. */
+/** Opens a backup and passes it to `work`. `archive` is a volume ID or the path of an archive. */
 export async function withBackup<T>(
   storages: Pick<StorageManager, 'driver' | 'path'>,
   archive: string,
@@ -23,7 +26,7 @@ export async function withBackup<T>(
   return withStoredBackup(storages, archive, work);
 }
 
-/** The same for what only deduplicated backups can do. */
+/** Like `withBackup`, for operations that require a deduplicated backup. */
 export async function withStoredBackup<T>(
   storages: Pick<StorageManager, 'driver'>,
   volid: string,
@@ -46,7 +49,7 @@ export async function withStoredBackup<T>(
 
 const ending = '.img.fidx';
 
-/** Bytes of each disk in a backup, by the name of its device: `drive-scsi0`. */
+/** Returns the size in bytes of each disk in a backup, keyed by device name such as `drive-scsi0`. */
 export const disksIn = ({ files }: StoredBackup): ReadonlyMap<string, number> =>
   new Map(
     files
@@ -57,6 +60,6 @@ export const disksIn = ({ files }: StoredBackup): ReadonlyMap<string, number> =>
 export const indexIn = async (backup: StoredBackup, device: string): Promise<FixedIndex> =>
   FixedIndex.decode(await backup.index(device + ending));
 
-/** A disk to be read at any place. */
+/** Opens a disk of a backup for random access. */
 export const diskIn = async (backup: StoredBackup, device: string): Promise<StoredDisk> =>
   new StoredDisk(backup, await indexIn(backup, device));

@@ -1,4 +1,4 @@
-/** Guests that exist only as long as a task works with them: boot tests, and restores that are not complete yet. */
+/** Removes guests that exist only for the duration of a task, such as boot tests and incomplete restores. */
 import type { AnyText } from '@ryokan/api/text.ts';
 import { allProperties } from '../../guests/core/config/config-change.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
@@ -16,7 +16,7 @@ import { guestProcess } from '../../guests/qemu/lifecycle/process.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
 import { isOwnedBy, volumesIn } from './replaced-volumes.ts';
 
-/** Ends such a guest and removes it with its disks: `{ vmid }`. */
+/** Undo step that stops a temporary guest and removes it with its disks. Arguments: `{ vmid }`. */
 export const dropGuestUndo = 'backup.drop-guest';
 
 interface Log {
@@ -24,7 +24,7 @@ interface Log {
   warn(line: AnyText): void;
 }
 
-/** No error when it is gone already. */
+/** Stops the guest and removes it with its disks. Does nothing if it no longer exists. */
 export async function dropGuest(
   services: GuestServices,
   vmid: number,
@@ -34,7 +34,7 @@ export async function dropGuest(
   const { store, settings, paths } = services;
   const owner = guestOwner(store, vmid);
   if (owner?.node !== settings.node) return;
-  // What it undoes may have been stopped: this goes on.
+  // Use a new signal, because the cleanup must run even if the task was aborted.
   const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'root@pam' };
   await guestLock(services, owner.type, vmid, context, async () => {
     const process = owner.type === 'qemu' ? guestProcess(paths, vmid) : undefined;

@@ -8,7 +8,7 @@ async function ranges(extents: readonly Extent[]): Promise<string> {
   const size = extents.reduce((sum, { length }) => sum + length, 0);
   const disk = {
     size,
-    // One at a time, as a server may.
+    // Return a single extent per request, which an NBD server is allowed to do.
     async extents(offset: number) {
       let begin = 0;
       for (const extent of extents) {
@@ -18,7 +18,7 @@ async function ranges(extents: readonly Extent[]): Promise<string> {
       return [];
     },
   };
-  // Data may come in several parts; each has to begin where the one before ends.
+  // Data may be split into several ranges, but they must be contiguous.
   const found: { offset: number; length: number; zero: boolean }[] = [];
   for await (const range of rangesOf(disk)) {
     const last = found.at(-1);

@@ -1,13 +1,13 @@
-/** Reads a disk over NBD into an archive. What it has not written to costs no reading. */
+/** Reads a disk over NBD into an archive, without reading unallocated ranges. */
 import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
 import type { ReadPace } from '../../util/rate-limit.ts';
 import { clusterSize } from '../vma/layout.ts';
 import type { VmaWriter } from '../vma/writer.ts';
 
-/** Bytes that each worker reads at once. */
+/** Size of each read request in bytes. */
 export const readSize = 1024 ** 2;
 
-/** A part of a disk whose begin is that of a cluster. */
+/** A range of a disk that starts at a cluster boundary. */
 export interface Range {
   readonly offset: number;
   readonly length: number;
@@ -16,11 +16,14 @@ export interface Range {
 
 export interface ArchiveDiskOptions extends ReadPace {
   readonly signal: AbortSignal;
-  /** Bytes of the disk that have been dealt with. */
+  /** Called with the number of bytes just processed. */
   readonly onBytes: (bytes: number) => void;
 }
 
-/** `device`: number in the archive, from 0. Gives the number of bytes that were zeros. */
+/**
+ * Archives a disk and returns the number of bytes that were zero. `device` is the zero-based device index in
+ * the archive.
+ */
 export async function archiveDisk(
   disk: Pick<NbdClient, 'size' | 'extents' | 'read'>,
   writer: VmaWriter,
@@ -54,7 +57,7 @@ export async function archiveDisk(
       const part = buffer.subarray(0, Math.min(readSize, length - done));
       await limit.pass(part.length, signal);
       const read = disk.read(offset + done, part);
-      // Looked at when its turn comes.
+      // The error is handled when this read is awaited in order.
       read.catch(() => {});
       reading.push({ offset: offset + done, buffer, part, done: read });
     }
@@ -63,9 +66,12 @@ export async function archiveDisk(
   return zeros;
 }
 
-/** The whole disk in order, in parts that begin and end with clusters; one with some data in it counts as data. */
+/**
+ * Yields cluster-aligned ranges that cover the whole disk in order. A cluster that contains any data counts
+ * as data.
+ */
 export async function* rangesOf(disk: Pick<NbdClient, 'size' | 'extents'>): AsyncGenerator<Range> {
-  // What has been seen of zeros and not been handed out: it may go on in the next extent.
+  // Start of a run of zeros that has not been yielded yet, because it may continue in the next extent.
   let zerosFrom: number | undefined;
   let handedOut = 0;
   const upTo = function* (end: number, zero: boolean): Generator<Range> {
@@ -86,7 +92,7 @@ export async function* rangesOf(disk: Pick<NbdClient, 'size' | 'extents'>): Asyn
       if (zero) zerosFrom ??= offset;
       else {
         yield* endZeros(offset);
-        // Not the last cluster: the zeros behind it may begin in there.
+        // Hold back a partial last cluster, because a run of zeros may start inside it.
         yield* upTo(Math.floor((offset + length) / clusterSize) * clusterSize, false);
       }
       offset = Math.min(disk.size, offset + length);

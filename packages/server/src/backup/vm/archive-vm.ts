@@ -1,4 +1,4 @@
-/** Backup of a virtual machine into a VMA archive. */
+/** Backs up a VM to a VMA archive. */
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { readableSize } from '../../storage/images/image-names.ts';

@@ -1,6 +1,7 @@
 /**
- * The configuration of a virtual machine in its backup: as it is stored, without what belongs to the node and the moment,
- * and with a comment for each disk that names its device in the archive: `#qmdump#map:scsi0:drive-scsi0:local:qcow2:`.
+ * Converts a VM config to and from its form in a backup. That form omits node-specific and transient options,
+ * and has a comment per disk that names its device in the archive:
+ * `#qmdump#map:scsi0:drive-scsi0:local:qcow2:`.
  */
 import { qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
 import {
@@ -11,11 +12,11 @@ import {
 } from '../../guests/core/config/config-file.ts';
 
 export interface MappedDisk {
-  /** `scsi0` */
+  /** Config key, such as `scsi0`. */
   readonly key: string;
-  /** Name in the archive. */
+  /** Device name in the archive. */
   readonly device: string;
-  /** Empty where the backup does not say. */
+  /** Original storage. Empty if the backup does not specify it. */
   readonly storage: string;
   readonly format: string;
 }
@@ -25,7 +26,7 @@ const notKept: ReadonlySet<string> = new Set([
   ...qemuUnusedKeys,
 ]);
 
-/** The name of a disk's device in an archive. */
+/** Returns the device name of a disk in an archive. */
 export const deviceOf = (key: string): string =>
   key === 'tpmstate0' ? 'drive-tpmstate0-backup' : `drive-${key}`;
 
@@ -37,7 +38,10 @@ export function configForBackup(properties: ConfigProperties, disks: readonly Ma
   return serializeConfigFile(newConfigFile(kept)) + map.join('');
 }
 
-/** Reads what configForBackup has written, here or elsewhere. Lines that cannot be read are told. */
+/**
+ * Parses the output of `configForBackup`, which may come from another system. Invalid lines are reported in
+ * `problems`.
+ */
 export function configFromBackup(text: string): {
   readonly properties: ConfigProperties;
   readonly disks: readonly MappedDisk[];

@@ -1,6 +1,7 @@
 /**
- * A virtual machine that starts at once from its deduplicated backup. Its new disks are empty images on top of the backup, which
- * this process serves over NBD; QEMU reads there what the image does not have yet.
+ * Live restore starts a VM immediately from a deduplicated backup. The new disks are empty overlays backed by
+ * the backup, which this process serves over NBD. QEMU reads from the backup any block that is not in the
+ * overlay yet.
  */
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -21,7 +22,7 @@ import { diskIn, disksIn } from '../restore/source.ts';
 import { dropGuestUndo } from '../restore/temporary-guest.ts';
 import { type NewDisk, type RestoreVmOptions, restoreVm } from './restore-vm.ts';
 
-/** Can a guest start from this backup before it is restored? `archive`: path or volume id. */
+/** Throws unless the backup supports live restore. `archive` is a path or a volume ID. */
 export function demandStartable(archive: string): void {
   if (isDeduplicated(archive)) return;
   throw new RyokanError(
@@ -36,7 +37,10 @@ export interface LiveRestoreOptions extends Omit<RestoreVmOptions, 'layOver'> {
   readonly source: StoredBackup;
 }
 
-/** Makes the guest on top of its backup, and runs `work` while the backup is served. The caller holds the guest. */
+/**
+ * Creates the VM with overlays on its backup and runs `work` while the backup is being served. The caller
+ * must hold the guest lock.
+ */
 export async function withOverlaidGuest(
   services: GuestServices,
   vmid: number,
@@ -47,7 +51,7 @@ export async function withOverlaidGuest(
   const { source } = options;
   const served = new Map<string, StoredDisk>();
   for (const device of disksIn(source).keys()) served.set(device, await diskIn(source, device));
-  // Beside the sockets of the guest, so that its QEMU may reach it.
+  // Create the socket next to the VM's own sockets, where its QEMU process is allowed to access it.
   const socket = join(services.paths.qemuRun, `${vmid}.restore`);
   const server = await NbdServer.listen(socket, served);
   try {
@@ -60,7 +64,7 @@ export async function withOverlaidGuest(
       disks.push(disk);
     };
     await restoreVm(services, vmid, { ...options, layOver }, task);
-    // Its configuration is complete, and without this process the guest is nothing.
+    // The config has been committed, but the VM cannot run without this process, so remove it on failure.
     task.undo(dropGuestUndo, { vmid });
     await work(disks);
   } finally {
@@ -68,7 +72,7 @@ export async function withOverlaidGuest(
   }
 }
 
-/** Starts the guest and fetches its disks meanwhile. */
+/** Starts the VM and streams its disks from the backup while it runs. */
 export async function restoreLive(
   services: GuestServices,
   vmid: number,
@@ -96,7 +100,7 @@ export async function restoreLive(
       await untilJobs(qmp, jobs, ['concluded'], { signal: task.signal, onProgress, mustWait });
       for (const { job } of jobs) await qmp.execute('job-dismiss', { id: job });
     });
-    // It stands by itself now.
+    // The VM no longer depends on the backup.
     task.keep();
   });
 }

@@ -1,4 +1,7 @@
-/** Disks that come out of backups as they went in: from a datastore in whole chunks, from an archive in small pieces. */
+/**
+ * Checks that disks are restored unchanged, both from a datastore in whole chunks and from an archive in
+ * small pieces.
+ */
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +18,10 @@ const size = 14 * mib + 512;
 const { signal } = new AbortController();
 let folder: string;
 let filename: string;
-/** Data, zeros within a chunk, a chunk of zeros, text that packs well, and an end that is no whole page. */
+/**
+ * Test disk with random data, zeros inside a chunk, an all-zero chunk, compressible text, and a partial page
+ * at the end.
+ */
 const disk = Buffer.alloc(size);
 randomBytes(mib).copy(disk, 3 * mib);
 disk.fill('text that is there again and again\n', 8 * mib, 11 * mib + 300_000);
@@ -64,7 +70,7 @@ test('from the pieces of an archive', async () => {
   const piece = Buffer.alloc(64 * 1024);
   const restored = await restore(async (image) => {
     for (let offset = 0; offset < size; offset += piece.length) {
-      // The reader uses its memory again.
+      // Reuse the buffer, as the archive reader does.
       const part = piece.subarray(0, disk.copy(piece, 0, offset));
       if (part.every((byte) => byte === 0)) await image.nothing(offset, part.length);
       else await image.data(offset, part);

@@ -1,9 +1,12 @@
-/** Writes the parts of a disk into its new image: gathered to large writes, several under way at the same time. */
+/**
+ * Writes restored data to a new image. Small pieces are merged into large writes, and several writes are in
+ * flight at once.
+ */
 import type { NbdClient } from '../../storage/nbd/client.ts';
 
 const writeSize = 1024 ** 2;
 const writesAhead = 4;
-/** Longest range that is zeroed at once. */
+/** Maximum length of a single write-zeroes request. */
 const longestZeros = 1024 ** 3;
 
 export class RestoredDisk {
@@ -15,7 +18,7 @@ export class RestoredDisk {
   private zerosFrom = 0;
   private zeros = 0;
 
-  /** `zeroed`: the image reads as zeros already. */
+  /** `zeroed` is true if the image already reads as zeros. */
   constructor(
     private readonly disk: Pick<NbdClient, 'write' | 'writeZeroes'>,
     private readonly zeroed: boolean,
@@ -48,7 +51,7 @@ export class RestoredDisk {
     if (zeros > 0) await this.disk.writeZeroes(zerosFrom, zeros);
   }
 
-  /** Resolves when all is written. */
+  /** Flushes buffered data and waits for all writes to complete. */
   async finish(): Promise<void> {
     await this.send();
     await this.sendZeros();
@@ -59,7 +62,7 @@ export class RestoredDisk {
     const { buffer } = this;
     if (!buffer) return;
     const done = this.disk.write(this.begin, buffer.subarray(0, this.filled));
-    // Looked at when its turn comes.
+    // The error is handled when this write is awaited in order.
     done.catch(() => {});
     this.writing.push({ buffer, done });
     this.buffer = undefined;

@@ -1,4 +1,4 @@
-/** A virtual machine made from its backup: new disks filled from the archive, then the configuration. */
+/** Restores a VM from a backup by filling new disks and then writing the config. */
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -34,29 +34,32 @@ import { RestoredDisk } from './restore-disk.ts';
 import { type VmSource, withVmSource } from './vm-source.ts';
 
 export interface RestoreDisksOptions {
-  /** For all disks; where they were when absent. */
+  /** Target storage for all disks. If undefined, each disk is restored to its original storage. */
   readonly storage: string | undefined;
   readonly limit: RateLimit;
 }
 
 export interface RestoreVmOptions extends RestoreDisksOptions {
   readonly source: BackupSource;
-  /** New MAC addresses and identifiers: the original lives on. */
+  /** Generates new MAC addresses and identifiers, so that the restored VM can run alongside the original. */
   readonly unique: boolean;
-  /** Options that the caller wants otherwise than the backup has them. */
+  /** Config options that override the values in the backup. */
   readonly changes: ConfigProperties;
   /** Restores only what a temporary guest may have; see isolated-config.ts. */
   readonly isolated?: boolean;
-  /** Days for which the disks of the VM that is replaced are kept. */
+  /** Number of days to keep the disks of the replaced VM. */
   readonly keepReplaced?: number | undefined;
-  /** The disks are laid over those of the backup instead of being filled; see live-restore.ts. */
+  /**
+   * If set, the new disks are not filled. This callback turns each into an overlay on the backup instead. See
+   * live-restore.ts.
+   */
   readonly layOver?: ((disk: NewDisk) => Promise<void>) | undefined;
 }
 
 export interface NewDisk {
-  /** `scsi0` */
+  /** Config key, such as `scsi0`. */
   readonly key: string;
-  /** Name in the backup. */
+  /** Device name in the backup. */
   readonly device: string;
   readonly volid: string;
 }
@@ -67,8 +70,8 @@ interface Target extends MappedDisk {
 }
 
 /**
- * Fills the VMID, which is claimed or belongs to a stopped guest that is replaced. That one loses its disks only when the
- * new ones are complete. The caller holds the guest's lock.
+ * Restores into a VMID that is either reserved or belongs to a stopped VM, which is replaced. The old disks
+ * are removed only after the new ones are complete. The caller must hold the guest lock.
  */
 export async function restoreVm(
   services: GuestServices,
@@ -106,7 +109,7 @@ async function makeDisks(
   return targets;
 }
 
-/** New volumes of the guest with what the backup has for these disks. */
+/** Allocates new volumes for the given disks and fills them from the backup. */
 export async function fillDisks(
   services: GuestServices,
   vmid: number,
@@ -169,7 +172,7 @@ async function makeDisk(
   return { ...disk, volid, size };
 }
 
-/** Opens all new images at the same time: the archive has parts of them in any order. */
+/** Opens all new images at once, because the archive may interleave their data in any order. */
 async function withTargets(
   services: GuestServices,
   targets: readonly Target[],
@@ -210,14 +213,17 @@ async function configValues(
       values[key] = unique ? withNewMac(text, services.store) : withMac(text, services.store);
     else values[key] = text;
   }
-  // A guest that goes back in time has to notice.
+  // A new generation ID tells the guest that it has been reverted to an earlier state.
   if (values.vmgenid !== undefined) values.vmgenid = randomUUID();
   if (unique && values.smbios1 !== undefined)
     values.smbios1 = values.smbios1.replace(/uuid=[^,]*/, `uuid=${randomUUID()}`);
   return { ...values, ...changes };
 }
 
-/** A drive whose content the backup does not have; undefined when nothing is left of it. */
+/**
+ * Returns the config value for a drive whose content is not in the backup, or undefined if the drive is
+ * dropped.
+ */
 async function otherDrive(
   services: GuestServices,
   vmid: number,
@@ -244,7 +250,7 @@ async function otherDrive(
   return undefined;
 }
 
-/** The guest may come from another cluster. */
+/** Returns whether the volume's storage exists here. The backup may come from another cluster. */
 const hasStorageOf = ({ storage }: GuestServices, volid: string): boolean =>
   storage.configs().some((one) => one.storage === parseVolumeId(volid).storage);
 
@@ -262,7 +268,7 @@ async function settle(
   await writeGuest(services.store, present, kept, task.user);
   if (firewall !== undefined)
     await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
-  // The guest is whole; what is removed from here on is not taken back.
+  // The VM is complete. A failure while removing the old volumes must not roll it back.
   task.keep();
   await removeOldVolumes(services, old, task);
 }

@@ -1,4 +1,4 @@
-/** A disk that is read past QEMU while its guest goes on writing. */
+/** Tests reading a disk image directly, bypassing QEMU, while the guest keeps writing. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,7 +13,7 @@ const size = 3.5 * chunkSize;
 const filled = (...values: readonly number[]) =>
   Buffer.concat(values.map((value) => Buffer.alloc(chunkSize, value))).subarray(0, size);
 
-/** Extents that say `zero` for all chunks but some. */
+/** Returns an `extents` function that reports every chunk as zero except the given ones. */
 const extentsOf =
   (...chunks: readonly number[]) =>
   async (offset: number) => {
@@ -50,7 +50,7 @@ test('has what was there at the moment, and is read again only where the guest h
   try {
     const moment = filled(1, 2, 0, 4);
     const path = join(folder, 'image');
-    // Since then the guest has written to the second part, and to the hole.
+    // Since the point in time, the guest has written to the second chunk and to the hole.
     await writeFile(path, filled(1, 9, 9, 4));
     const again: number[] = [];
     const disk = {

@@ -1,4 +1,4 @@
-/** Reads a disk into a datastore. Only chunks that may have changed are read, only new ones are written. */
+/** Stores a disk in a datastore. It reads only chunks that may have changed and writes only new chunks. */
 import { open } from 'node:fs/promises';
 import type { DirectImage } from '../../guests/qemu/point-in-time/fleecing.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
@@ -10,17 +10,17 @@ import type { ReadPace } from '../../util/rate-limit.ts';
 import { readSize } from './archive-disk.ts';
 
 export interface StoreDiskOptions extends ReadPace {
-  /** The disk in the last backup, and what has changed since. */
+  /** Index of the disk in the last backup, and the changes since then. */
   readonly base?: { readonly index: FixedIndex; readonly changes: Pick<NbdClient, 'extents'> };
   readonly direct?: DirectImage;
   readonly signal: AbortSignal;
-  /** Bytes of the disk that have been dealt with. */
+  /** Called with the number of bytes just processed. */
   readonly onBytes: (bytes: number) => void;
 }
 
 export interface StoredDisk {
   readonly index: FixedIndex;
-  /** Bytes that were read, and those of them that were new (packed). */
+  /** Number of bytes read. `written` is the compressed size of the new chunks among them. */
   readonly read: number;
   readonly written: number;
 }
@@ -47,7 +47,10 @@ export async function storeDisk(
     index.set(chunk, added.digest);
     written += added.stored;
   };
-  /** So many bytes at once for each worker: the client would ask for all of a chunk at the same time. */
+  /**
+   * Reads a chunk in sequential pieces of `readSize`. Otherwise the NBD client would request all pieces of
+   * the chunk at once.
+   */
   const inPieces: Pick<NbdClient, 'read'> = {
     async read(offset, target) {
       for (let done = 0; done < target.length; done += readSize)
@@ -102,7 +105,7 @@ async function withFile(
   }
 }
 
-/** 1 for each chunk in which an extent is set. */
+/** Returns one byte per chunk, which is 1 if the chunk overlaps a non-zero extent. */
 async function chunksIn(disk: Pick<NbdClient, 'extents'>, size: number): Promise<Uint8Array> {
   const chunks = new Uint8Array(Math.ceil(size / chunkSize));
   for (let offset = 0; offset < size; ) {

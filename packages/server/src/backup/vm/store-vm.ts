@@ -1,4 +1,4 @@
-/** Backup of a virtual machine into a datastore: only what has changed since the last one is read and stored. */
+/** Backs up a VM to a datastore, reading and storing only the changes since the last backup. */
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import type { NewBackup } from '../../storage/datastore/datastore.ts';
@@ -11,14 +11,17 @@ import { storeDisk } from './store-disk.ts';
 
 export interface LastDisk {
   readonly index: FixedIndex;
-  /** Of the backup, hexadecimal. */
+  /** Hex-encoded UUID of the backup. */
   readonly uuid: string;
 }
 
-/** Name of a disk's index in a backup. */
+/** Returns the name of a disk's index in a backup. */
 export const indexOf = (key: string): string => `${deviceOf(key)}.img`;
 
-/** The disks in the last backup of a VM, by their keys; what cannot be read of it is read anew from the guest. */
+/**
+ * Returns the disks of the VM's last backup, by key. A disk whose index cannot be fetched is omitted, so it
+ * is read in full.
+ */
 export async function lastDisks(
   backup: NewBackup,
   keys: readonly string[],

@@ -1,4 +1,4 @@
-/** A backup of a virtual machine to be read: a VMA archive, or a deduplicated backup of a datastore. */
+/** Provides a common interface for reading VM backups from VMA archives and from datastores. */
 
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { FixedIndex } from '../../storage/datastore/index-file.ts';
@@ -9,30 +9,36 @@ import { noConfig } from '../restore/read-config.ts';
 import { type BackupSource, disksIn, indexIn } from '../restore/source.ts';
 import { readVmaHeader, readVmaPieces } from '../vma/reader.ts';
 
-/** Takes the parts of a disk, each once; those of one disk may come in any order. */
+/** Receives each range of a disk exactly once, in any order. */
 export interface DiskTarget {
-  /** At most 1 MiB, which may be overwritten when the promise has resolved. One at a time: small ones are gathered. */
+  /**
+   * Writes at most 1 MiB. Calls must be sequential, because small writes are merged. The buffer may be reused
+   * once the promise resolves.
+   */
   data(offset: number, data: Buffer): Promise<void>;
-  /** Of any length, also while others are on their way. Written when the promise has resolved. */
+  /** Writes data of any length and resolves once it is written. Calls may be concurrent. */
   part(offset: number, data: Buffer): Promise<void>;
-  /** Zeros. */
+  /** Marks a range as zeros. */
   nothing(offset: number, length: number): Promise<void>;
 }
 
 export interface VmSource {
-  /** `qemu-server.conf` as it stands in the backup. */
+  /** Contents of `qemu-server.conf` as stored in the backup. */
   readonly config: string;
   readonly firewall: string | undefined;
-  /** Bytes of each disk, by the name of its device: `drive-scsi0`. */
+  /** Size of each disk in bytes, keyed by device name such as `drive-scsi0`. */
   readonly sizes: ReadonlyMap<string, number>;
-  /** Reads the disks that have a target. `onBytes` is told of each part before it is handed over. */
+  /**
+   * Reads the disks that have an entry in `targets`. `onBytes` is called before each range is passed to its
+   * target.
+   */
   fill(
     targets: ReadonlyMap<string, DiskTarget>,
     onBytes: (length: number, isData: boolean) => Promise<void>,
   ): Promise<void>;
 }
 
-/** Opens the backup for `work`. Rejects when it has no configuration of a virtual machine. */
+/** Opens the backup and passes it to `work`. Rejects if it contains no VM config. */
 export function withVmSource<T>(
   backup: BackupSource,
   signal: AbortSignal,
@@ -71,9 +77,9 @@ function withArchive<T>(
   });
 }
 
-/** Chunks that are read, unpacked and written at the same time. */
+/** Number of chunks that are read, decompressed and written concurrently. */
 const atOnce = 6;
-/** Parts of a chunk that are looked at: those of zeros take no space in the new image. */
+/** Granularity of zero detection within a chunk. All-zero parts take up no space in the new image. */
 const partSize = 64 * 1024;
 const zeroPart = Buffer.alloc(partSize);
 
@@ -113,7 +119,10 @@ async function fillDisk(
   });
 }
 
-/** What lies between zeros in one piece, without a copy. */
+/**
+ * Writes each run of non-zero data in a single call without copying it, and reports the runs of zeros
+ * separately.
+ */
 async function writeParts(target: DiskTarget, offset: number, data: Buffer): Promise<void> {
   const isZero = (place: number) => {
     const part = data.subarray(place, place + partSize);

@@ -1,6 +1,7 @@
 /**
- * The archive format of backups of virtual machines (VMA): a header with configuration files and the names and sizes of the
- * disks, then extents of up to 59 clusters in any order. Numbers are big-endian, but for the two bytes in front of a blob.
+ * Defines VMA, the archive format for VM backups. A header with the config files and the disks' names and
+ * sizes is followed by extents of up to 59 clusters in any order. Numbers are big-endian, except for the
+ * two-byte length before each blob.
  */
 import { createHash } from 'node:crypto';
 
@@ -8,9 +9,9 @@ export const magic = Buffer.from('VMA\0', 'latin1');
 export const extentMagic = Buffer.from('VMAE', 'latin1');
 export const version = 1;
 
-/** Part of the header in front of the blobs. */
+/** Size of the fixed part of the header, which precedes the blobs. */
 export const fixedHeader = 12_288;
-/** Offsets in the header. */
+/** Offsets of the header fields. */
 export const at = {
   version: 4,
   uuid: 8,
@@ -23,11 +24,11 @@ export const at = {
   configData: 3068,
   devices: 4096,
 } as const;
-/** Entries of the tables in the header; the first device is none. */
+/** Number of entries in each header table. Device entry 0 is unused. */
 export const tableEntries = 256;
 export const deviceEntry = 32;
 
-/** Offsets in the header of an extent. */
+/** Offsets of the fields in an extent header. */
 export const extentAt = { blocks: 6, uuid: 8, checksum: 24, clusters: 40 } as const;
 export const extentHeader = 512;
 export const clustersInExtent = 59;
@@ -38,20 +39,20 @@ export const blocksInCluster = clusterSize / blockSize;
 
 export const longestBlob = 65_535;
 
-/** A file beside the disks: `qemu-server.conf`, `qemu-server.fw`. */
+/** A config file stored with the disks: `qemu-server.conf` or `qemu-server.fw`. */
 export interface VmaFile {
   readonly name: string;
   readonly data: Buffer;
 }
 
 export interface VmaDevice {
-  /** `drive-scsi0` */
+  /** Device name, such as `drive-scsi0`. */
   readonly name: string;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
 }
 
-/** MD5 over a header in which the place of the checksum holds zeros. */
+/** Returns the MD5 of a header, with its checksum field treated as zeros. */
 export function headerChecksum(header: Buffer, place: number): Buffer {
   return createHash('md5')
     .update(header.subarray(0, place))

@@ -1,4 +1,7 @@
-/** Reads an archive as a stream and refuses what is damaged, as far as the format lets that be seen: headers and order. */
+/**
+ * Reads a VMA archive as a stream. It detects as much corruption as the format allows: invalid headers and
+ * missing or duplicate clusters.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
@@ -21,25 +24,25 @@ import {
   version,
 } from './layout.ts';
 
-/** More than any header that the format can describe. */
+/** Size limit that exceeds any header the format can describe. */
 const longestHeader = 64 * 1024 ** 2;
 
 export interface VmaHeader {
-  /** Seconds since the epoch. */
+  /** Creation time in seconds since the epoch. */
   readonly created: number;
   readonly files: readonly VmaFile[];
-  /** By the number that clusters carry; number 0 is none, and there may be gaps. */
+  /** Devices by the ID that clusters refer to. ID 0 is unused, and IDs need not be consecutive. */
   readonly devices: ReadonlyMap<number, VmaDevice>;
   readonly uuid: Buffer;
 }
 
-/** A piece of a device. */
+/** A range of a device. */
 export interface VmaPiece {
   readonly device: number;
-  /** Bytes from the beginning of the device. */
+  /** Offset in bytes from the start of the device. */
   readonly offset: number;
   readonly length: number;
-  /** Undefined for zeros. Good until the next piece is asked for. */
+  /** Undefined if the range is all zeros. The buffer is valid only until the next piece is requested. */
   readonly data?: Buffer;
 }
 
@@ -84,8 +87,8 @@ export async function readVmaHeader(bytes: ByteReader): Promise<VmaHeader> {
 }
 
 /**
- * What the devices hold, in the order of the archive. Throws at the end when a cluster is missing: what has been written
- * until then must not be used.
+ * Yields the contents of the devices in archive order. Throws at the end if a cluster is missing, in which
+ * case the data written so far must be discarded.
  */
 export async function* readVmaPieces(bytes: ByteReader, header: VmaHeader): AsyncGenerator<VmaPiece> {
   const seen = new Map([...header.devices].map(([number, { size }]) => [number, new ClusterSet(size)]));
@@ -99,7 +102,7 @@ export async function* readVmaPieces(bytes: ByteReader, header: VmaHeader): Asyn
     for (let index = 0; index < clustersInExtent; index++) {
       const entry = extentAt.clusters + index * 8;
       const [mask, device] = [head.readUInt16BE(entry), head.readUInt8(entry + 3)];
-      // An empty place in the table.
+      // Skip an unused table entry.
       if (device === 0) continue;
       const cluster = head.readUInt32BE(entry + 4);
       const size = header.devices.get(device)?.size;
@@ -140,7 +143,10 @@ function demandExtent(bytes: ByteReader, head: Buffer, { uuid }: VmaHeader): voi
   if (blocks !== head.readUInt16BE(extentAt.blocks)) throw damaged(bytes, badExtent);
 }
 
-/** Puts the blocks that the archive holds to their places, and zeros between them. False at the end of the stream. */
+/**
+ * Reads a cluster's stored blocks into position and zeroes the other blocks. Returns false if the stream ends
+ * early.
+ */
 async function readBlocks(bytes: ByteReader, mask: number, cluster: Buffer): Promise<boolean> {
   for (let block = 0; block < blocksInCluster; ) {
     const present = (mask >> block) & 1;
@@ -160,7 +166,7 @@ function bitsIn(mask: number): number {
   return count;
 }
 
-/** Which clusters of a device have come. */
+/** Tracks which clusters of a device have been received. */
 class ClusterSet {
   private readonly bits: Uint8Array;
   private left: number;
@@ -176,7 +182,7 @@ class ClusterSet {
     return this.left === 0;
   }
 
-  /** False when it has come before, or is behind the end. */
+  /** Returns false if the cluster is a duplicate or is beyond the end of the device. */
   add(cluster: number): boolean {
     const bit = 1 << (cluster & 7);
     const present = this.bits[cluster >> 3] ?? 0;

@@ -8,7 +8,7 @@ import { VmaWriter } from './writer.ts';
 
 const files = [{ name: 'qemu-server.conf', data: Buffer.from('memory: 512\n') }];
 
-/** A disk with data, a hole, single blocks, and an end that is no multiple of anything. */
+/** Returns a disk with full clusters, holes, single blocks and an unaligned tail. */
 function disk(clusters: number, tail: number): Buffer {
   const content = Buffer.alloc(clusters * clusterSize + tail);
   for (let cluster = 0; cluster < clusters; cluster++) {
@@ -26,7 +26,7 @@ async function archive(disks: readonly Buffer[]): Promise<Buffer> {
     parts.push(Buffer.from(bytes));
   });
   for (const [index, content] of disks.entries()) {
-    // Backwards: the order is free.
+    // Write in reverse, because the format allows any order.
     for (let cluster = Math.ceil(content.length / clusterSize) - 1; cluster >= 0; cluster--) {
       const part = content.subarray(cluster * clusterSize, (cluster + 1) * clusterSize);
       if (part.some((byte) => byte !== 0)) await writer.data(index, cluster, part);
@@ -38,8 +38,8 @@ async function archive(disks: readonly Buffer[]): Promise<Buffer> {
 }
 
 /**
- * An archive as the program of Proxmox VE writes it, made after the description of the format and not by anything in this folder: disks
- * take turns, and some places of an extent are empty.
+ * Builds an archive the way the Proxmox VE tool does, with interleaved disks and some unused extent entries.
+ * It follows the format specification and uses no code from this directory.
  */
 function foreignArchive(disks: readonly Buffer[]): Buffer {
   const withChecksum = (bytes: Buffer, at: number) => {
@@ -80,7 +80,7 @@ function foreignArchive(disks: readonly Buffer[]): Buffer {
         one.data.subarray(block * 4096, (block + 1) * 4096),
       );
       const used = blocks.map((block) => block.some((byte) => byte !== 0));
-      // Every seventh place stays empty.
+      // Leave every seventh entry unused.
       const at = 40 + 8 * (index + Math.floor(index / 6));
       extent.writeUInt16BE(
         used.reduce((mask, has, bit) => mask + (has ? 2 ** bit : 0), 0),
@@ -96,7 +96,7 @@ function foreignArchive(disks: readonly Buffer[]): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Reads an archive after the same description, and demands what the program of Proxmox VE demands. */
+/** Parses an archive according to the format specification, with the same checks as the Proxmox VE tool. */
 function readAsOthers(bytes: Buffer): {
   readonly files: string[];
   readonly disks: ReadonlyMap<string, Buffer>;
@@ -164,7 +164,7 @@ function readAsOthers(bytes: Buffer): {
 async function restore(bytes: Buffer): Promise<Buffer[]> {
   const reader = new ByteReader(Readable.from(chunksOf(bytes)));
   const header = await readVmaHeader(reader);
-  // What is not written has to show.
+  // Prefill the disks so that unwritten ranges are detected.
   const disks = new Map([...header.devices].map(([number, { size }]) => [number, Buffer.alloc(size, 0xee)]));
   for await (const { device, offset, length, data } of readVmaPieces(reader, header)) {
     const target = disks.get(device) as Buffer;

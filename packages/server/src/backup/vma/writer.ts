@@ -1,4 +1,4 @@
-/** Writes an archive as a stream: what is in memory are two extents. */
+/** Writes a VMA archive as a stream, buffering at most two extents in memory. */
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -22,11 +22,11 @@ import {
 
 export interface VmaContent {
   readonly files: readonly VmaFile[];
-  /** At most 254. */
+  /** At most 254 devices. */
   readonly devices: readonly VmaDevice[];
 }
 
-/** Takes bytes; they may be overwritten when the promise has resolved. */
+/** Consumes bytes. The caller may reuse the buffer once the promise resolves. */
 export type Sink = (bytes: Buffer) => Promise<void>;
 
 const zeroBlock = Buffer.alloc(blockSize);
@@ -41,7 +41,7 @@ export class VmaWriter {
 
   private constructor(private readonly sink: Sink) {}
 
-  /** Writes the header. `created`: seconds since the epoch. */
+  /** Writes the header. `created` is in seconds since the epoch. */
   static async begin(content: VmaContent, created: number, sink: Sink): Promise<VmaWriter> {
     const writer = new VmaWriter(sink);
     await sink(headerOf(content, created, writer.uuid));
@@ -49,8 +49,8 @@ export class VmaWriter {
   }
 
   /**
-   * Adds clusters of a device (numbered from 0) that follow each other. Only the last one of a device may be shorter. Each
-   * cluster has to come exactly once.
+   * Adds consecutive clusters of a device (numbered from 0). Only the last cluster of a device may be short.
+   * Each cluster must be added exactly once.
    */
   async data(device: number, cluster: number, bytes: Buffer): Promise<void> {
     for (let offset = 0; offset < bytes.length; offset += clusterSize) {
@@ -60,18 +60,18 @@ export class VmaWriter {
     }
   }
 
-  /** The same for clusters that hold zeros only. */
+  /** Like `data`, for clusters that contain only zeros. */
   async zeros(device: number, cluster: number, count: number): Promise<void> {
     for (let index = 0; index < count; index++) await this.addCluster(device, cluster + index, 0);
   }
 
-  /** Writes what is left; the archive is complete then. */
+  /** Writes the remaining clusters, which completes the archive. */
   async finish(): Promise<void> {
     if (this.clusters > 0) await this.flush();
     await this.sending;
   }
 
-  /** Appends the blocks that are not all zero; which ones they are. */
+  /** Appends the non-zero blocks of a cluster and returns their bit mask. */
   private addBlocks(cluster: Buffer): number {
     let mask = 0;
     for (let block = 0; block * blockSize < cluster.length; block++) {
@@ -80,7 +80,7 @@ export class VmaWriter {
       if (cluster.compare(zeroBlock, 0, end - begin, begin, end) === 0) continue;
       mask |= 1 << block;
       const copied = cluster.copy(this.extent, this.end, begin, end);
-      // Nothing of what the buffer held before may get into the archive.
+      // Zero the rest of a short block, so that stale buffer contents do not leak into the archive.
       this.extent.fill(0, this.end + copied, this.end + blockSize);
       this.end += blockSize;
     }
@@ -106,10 +106,10 @@ export class VmaWriter {
     this.uuid.copy(extent, extentAt.uuid);
     headerChecksum(extent.subarray(0, extentHeader), extentAt.checksum).copy(extent, extentAt.checksum);
     const bytes = extent.subarray(0, this.end);
-    // The other buffer is free when its extent has been taken.
+    // Wait for the previous write, which frees the other buffer.
     await this.sending;
     this.sending = this.sink(bytes);
-    // Its error is that of the next wait.
+    // The error is handled the next time `sending` is awaited.
     this.sending.catch(() => {});
     [this.extent, this.other] = [this.other, this.extent];
     this.clusters = 0;
@@ -118,7 +118,7 @@ export class VmaWriter {
 }
 
 function headerOf({ files, devices }: VmaContent, created: number, uuid: Buffer): Buffer {
-  // A position of 0 means none, so that the first blob stands at 1.
+  // Offset 0 means "no blob", so the first blob starts at offset 1.
   const blobs: Buffer[] = [Buffer.alloc(1)];
   let position = 1;
   const blob = (data: Buffer, name: string): number => {

@@ -1,6 +1,6 @@
 /**
- * How each member of etcd is: asked one by one, so that one that does not answer takes nothing from the others. Works without
- * a quorum.
+ * Checks the health of each etcd member. Members are queried individually, so an unresponsive member does not
+ * affect the others. Works without quorum.
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -10,11 +10,11 @@ import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { toNumber } from '../../config-store/etcd/wire.ts';
 import { type Histogram, readMetrics, since, upTo } from './metrics.ts';
 
-/** Times in milliseconds, sizes in bytes. */
+/** Times are in ms and sizes in bytes. */
 export interface MemberHealth {
   readonly name: string;
   readonly url: string;
-  /** Why there is nothing else about it. */
+  /** The reason why `state` is unavailable. */
   readonly failure?: string;
   readonly state?: MemberState;
 }
@@ -22,35 +22,35 @@ export interface MemberHealth {
 export interface MemberState {
   readonly id: string;
   readonly version: string;
-  /** ID of the leader that it follows; `0`: none. */
+  /** ID of the leader that this member follows, or `0` if there is none. */
   readonly leader: string;
   readonly isLearner: boolean;
-  /** Last change that it has taken over. */
+  /** Raft index of the last applied entry. */
   readonly applied: number;
-  /** Of the database as a file, and what of it is in use. */
+  /** Size of the database file. `used` is the part that is in use. */
   readonly size: number;
   readonly used: number;
   readonly quota: number;
-  /** From this node and back. */
+  /** Round-trip time from this node. */
   readonly roundTrip: number;
-  /** Time in which 99 of 100 writes reached the disk in the last minutes; undefined when there were none. */
+  /** 99th percentile of the fsync latency over the last few minutes. Undefined if there were no writes. */
   readonly fsync?: number;
-  /** When its certificate expires, in seconds since the epoch. */
+  /** Expiry time of the member's certificate, in seconds since the epoch. */
   readonly certificateExpiry?: number;
-  /** Alarms that it has raised: `NOSPACE`, `CORRUPT`. */
+  /** Active alarms, such as `NOSPACE` or `CORRUPT`. */
   readonly alarms: readonly string[];
 }
 
-/** What a member is asked by. */
+/** Name and client URL of a member. */
 export interface MemberAddress {
   readonly name: string;
   readonly url: string;
 }
 
-/** etcd's own default; used when it does not say. */
+/** etcd's default quota, used if the member does not report one. */
 const defaultQuota = 2 * 1024 ** 3;
 const patience = 1500;
-/** Over how long the times of writes are collected (ms). */
+/** Window over which the fsync latency is measured. */
 const window = 5 * 60_000;
 
 interface Sample {
@@ -70,7 +70,7 @@ interface StatusAnswer {
 }
 
 export class EtcdHealth {
-  /** Earlier figures of each member by its URL, oldest first. */
+  /** Past samples for each member URL, oldest first. */
   private readonly samples = new Map<string, Sample[]>();
 
   constructor(private readonly tls: () => EtcdTls | undefined) {}
@@ -90,7 +90,7 @@ export class EtcdHealth {
   private async lookAt(member: MemberAddress, agent: http.Agent): Promise<MemberHealth> {
     try {
       const metrics = readMetrics((await ask(member.url, '/metrics', agent)).text);
-      // The connection is there by now, so this is the way there and back.
+      // The connection is already open, so the duration of this request is the round-trip time.
       const { text, time, expiry } = await ask(member.url, '/v3/maintenance/status', agent, '{}');
       const status = JSON.parse(text) as StatusAnswer;
       const fsync = this.recent(member.url, metrics.fsync);
@@ -116,12 +116,12 @@ export class EtcdHealth {
     }
   }
 
-  /** 99th percentile of the writes since the oldest sample that is kept (ms). */
+  /** Returns the 99th percentile of the fsync latency in ms since the oldest retained sample. */
   private recent(url: string, fsync: Histogram): number | undefined {
     const now = Date.now();
     const before = (this.samples.get(url) ?? []).filter(({ time }) => time > now - window);
     const last = before.at(-1);
-    // Pages ask every few seconds: a sample for each would say nothing new.
+    // The UI polls every few seconds, which is too often to store a sample each time.
     if (!last || now - last.time > window / 10) this.samples.set(url, [...before, { time: now, fsync }]);
     const seconds = upTo(since(fsync, before[0]?.fsync), 0.99);
     return seconds === undefined ? undefined : seconds * 1000;
@@ -134,7 +134,7 @@ interface Answer {
   readonly expiry: number | undefined;
 }
 
-/** GET, or POST with a body. */
+/** Sends a GET request, or a POST if `body` is given. */
 function ask(base: string, path: string, agent: http.Agent, body?: string): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const begin = performance.now();

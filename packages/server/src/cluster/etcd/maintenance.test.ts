@@ -4,7 +4,7 @@ import { memberAddresses, nextStep } from './maintenance.ts';
 
 const mebibyte = 1024 ** 2;
 
-/** `n` is both the number in its name and its ID; node 1 leads. */
+/** Builds the member `pve<n>` with ID `n`. Member 1 is the leader. */
 function member(n: number, state: Partial<MemberState> = {}): MemberHealth {
   return {
     name: `pve${n}`,

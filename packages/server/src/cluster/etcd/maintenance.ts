@@ -1,6 +1,7 @@
 /**
- * What etcd needs from time to time, so that nobody has to think of it. It forgets old revisions by itself every hour; the
- * room that this leaves in its file is given back here, one member at a time, since a member stands still meanwhile.
+ * Automatic etcd maintenance. etcd compacts old revisions every hour by itself, and this module defragments
+ * the database files to reclaim the freed space. Members are defragmented one at a time because
+ * defragmentation blocks the member.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -11,13 +12,15 @@ import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { clientUrl, type Members, votersOf } from '../members-document.ts';
 import { EtcdHealth, type MemberAddress, type MemberHealth, type MemberState } from './health.ts';
 
-/** Between two looks (ms). */
 const lookEvery = 60_000;
-/** Looks between two comparisons of this node's copy with etcd. */
+/** Number of health checks between two verifications of this node's config replica against etcd. */
 const verifyEvery = 60;
-/** Smaller files are not worth a standstill (bytes). */
+/** Smaller databases are not worth blocking a member for. */
 const smallFile = 64 * 1024 ** 2;
-/** A member that is this many changes behind may be receiving everything anew; older versions then damage what they defragment. */
+/**
+ * Maximum number of changes that a member may lag behind. A member further behind may be receiving a
+ * snapshot, and older etcd versions corrupt the database if it is defragmented at that point.
+ */
 const mostBehind = 1000;
 const defragmentTime = 120_000;
 const requestTime = 10_000;
@@ -26,14 +29,14 @@ export interface CareParts {
   readonly node: string;
   readonly members: () => readonly MemberAddress[];
   readonly tls: () => EtcdTls | undefined;
-  /** Whether this node's copy of the configuration was complete. */
+  /** Verifies this node's config replica against etcd. Resolves to false if changes were missing. */
   readonly verify: () => Promise<boolean>;
   readonly log: Logger;
 }
 
 export type Step =
   | { readonly kind: 'defragment'; readonly member: MemberAddress }
-  /** etcd refuses all changes since its database has reached its quota. */
+  /** The database has reached its quota, so etcd rejects all writes. */
   | { readonly kind: 'make room'; readonly members: readonly MemberAddress[] };
 
 export class ClusterCare {
@@ -55,19 +58,19 @@ export class ClusterCare {
     await this.running;
   }
 
-  /** As of the last look. */
+  /** Member health as of the last check. */
   get current(): readonly MemberHealth[] {
     return this.last;
   }
 
-  /** Asks all members now. */
+  /** Queries the health of all members. */
   async look(): Promise<readonly MemberHealth[]> {
     const members = this.parts.members();
     this.last = members.length === 0 ? [] : await this.health.look(members);
     return this.last;
   }
 
-  /** Looks, and does what is due; at most one thing. */
+  /** Checks member health and performs at most one maintenance step. */
   async round(verifies = false): Promise<Step | undefined> {
     const step = nextStep(await this.look(), this.parts.node);
     if (verifies && !(await this.parts.verify()))
@@ -95,12 +98,15 @@ export class ClusterCare {
     return this.ask([member], '/v3/maintenance/defragment', {}, defragmentTime);
   }
 
-  /** The order that etcd's manual gives for a full database; the alarm is taken back last. */
+  /**
+   * Recovers from a full database in the order given in the etcd manual: compact, defragment, then clear the
+   * alarm.
+   */
   private async makeRoom(members: readonly MemberAddress[]): Promise<void> {
     const key = { key: Buffer.from('/').toString('base64'), keys_only: true };
     const { header } = await this.ask<RangeResponse>(members, '/v3/kv/range', key);
     await this.ask(members, '/v3/kv/compaction', { revision: header?.revision, physical: true }).catch(
-      // Somebody has done it already.
+      // Compaction fails if this revision has already been compacted.
       () => undefined,
     );
     for (const member of members) await this.defragment(member);
@@ -128,8 +134,8 @@ export class ClusterCare {
 }
 
 /**
- * What `self` should do now. Only the node with the leader does anything, and only while every member is well, so that no two
- * stand still at a time; the leader's own turn is the last.
+ * Returns the maintenance step that node `self` should perform. Only the leader's node acts, and only while
+ * all members are healthy, so that at most one member is blocked at a time. The leader is defragmented last.
  */
 export function nextStep(members: readonly MemberHealth[], self: string): Step | undefined {
   const states = members.flatMap(({ state }) => state ?? []);
@@ -154,7 +160,10 @@ function areWell(states: readonly MemberState[]): boolean {
   );
 }
 
-/** Where the members of etcd are: those that vote by cluster.json, and others that the store has been told of. */
+/**
+ * Returns the addresses of the etcd members: the voters in cluster.json, plus any other endpoints known to
+ * the store.
+ */
 export function memberAddresses(
   members: Members | undefined,
   endpoints: readonly string[],

@@ -1,15 +1,15 @@
-/** Members of the etcd cluster: asked and changed through the JSON gateway of any of them. */
+/** Lists and changes the members of the etcd cluster through the JSON gateway of any member. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type EtcdClient, EtcdError } from '../../config-store/etcd/client.ts';
 import { grpcCode } from '../../config-store/etcd/wire.ts';
 
 export interface EtcdMember {
   readonly id: string;
-  /** Empty until it has started for the first time. */
+  /** Empty until the member has started for the first time. */
   readonly name: string;
   readonly peerURLs: readonly string[];
   readonly clientURLs: readonly string[];
-  /** It receives everything and has no vote yet. */
+  /** A learner receives all data but does not vote yet. */
   readonly isLearner: boolean;
 }
 
@@ -29,14 +29,18 @@ export class EtcdMembers {
   constructor(private readonly client: EtcdClient) {}
 
   async list(time = patience): Promise<EtcdMember[]> {
-    // Version 3.4 answers with what the member at hand knows; this makes it know everything up to now.
+    // etcd 3.4 returns the member list from local state. A linearizable read first ensures that this state is
+    // current.
     const key = { key: Buffer.from('/').toString('base64'), count_only: true };
     await this.client.request('/v3/kv/range', key, Date.now() + time);
     const { members = [] } = await this.ask<{ members?: readonly Wire[] }>('list', {});
     return members.map(memberOf);
   }
 
-  /** As a learner: a voter that has not started yet would stop a small cluster. Returns all members. */
+  /**
+   * Adds a member as a learner, because a voter that has not started yet could cost a small cluster its
+   * quorum. Returns all members.
+   */
   async add(peerURLs: readonly string[]): Promise<EtcdMember[]> {
     const { members = [] } = await this.ask<{ members?: readonly Wire[] }>('add', {
       peerURLs,
@@ -46,17 +50,22 @@ export class EtcdMembers {
   }
 
   promote = (id: string): Promise<unknown> => this.ask('promote', { ID: id });
-  /** No error when another node has done it. */
+  /** Succeeds if another node has already removed the member. */
   async remove(id: string): Promise<void> {
     await this.ask('remove', { ID: id }).catch((error: unknown) => {
       if (!(error instanceof EtcdError) || error.code !== grpcCode.notFound) throw error;
     });
   }
-  /** Not for learners: etcd before 3.5.31 makes them voters by it. */
+  /**
+   * Updates a member's peer URLs. Do not use it on learners, which etcd before 3.5.31 would turn into voters.
+   */
   move = (id: string, peerURLs: readonly string[]): Promise<unknown> =>
     this.ask('update', { ID: id, peerURLs });
 
-  /** Lets another member lead, so that there is no election when this one goes. No error when it does not lead. */
+  /**
+   * Transfers leadership from member `id` to avoid an election when it stops. Does nothing if `id` is not the
+   * leader.
+   */
   async handOver(id: string, targetID: string): Promise<void> {
     const status = { path: '/v3/maintenance/status', deadline: Date.now() + 2000 };
     const { leader } = await this.client.request<{ leader?: string }>(status.path, {}, status.deadline);
@@ -64,7 +73,7 @@ export class EtcdMembers {
     await this.client
       .request('/v3/maintenance/transfer-leadership', { targetID }, Date.now() + 3000)
       .catch((error: unknown) => {
-        // Another one leads by now, or an election will do.
+        // Either the leader has already changed, or a normal election will choose one.
         if (!(error instanceof EtcdError) && !(error instanceof RyokanError)) throw error;
       });
   }

@@ -1,12 +1,15 @@
-/** The few of etcd's metrics that matter here, from their text form (prometheus.io, "Exposition formats"). */
+/**
+ * Parses the few etcd metrics that Ryokan uses from the Prometheus text format (prometheus.io, "Exposition
+ * formats").
+ */
 
-/** Counts of events by their upper limit in seconds, each with all below it, as Prometheus has them. */
+/** A Prometheus histogram, with a cumulative count for each upper limit in seconds. */
 export type Histogram = readonly { readonly limit: number; readonly count: number }[];
 
 export interface EtcdMetrics {
-  /** Times in which a write to its log reached the disk. */
+  /** Latency of WAL fsync calls. */
   readonly fsync: Histogram;
-  /** Bytes that its database may have. */
+  /** Maximum database size in bytes. */
   readonly quota: number | undefined;
 }
 
@@ -21,19 +24,24 @@ export function readMetrics(text: string): EtcdMetrics {
   return { fsync, quota: quota === undefined ? undefined : Number(quota) };
 }
 
-/** What has come since `before`; all when there is none, or when the member has started anew. */
+/**
+ * Returns the counts added since `before`. Returns `now` unchanged if there is no earlier sample or the
+ * member has restarted.
+ */
 export function since(now: Histogram, before: Histogram | undefined): Histogram {
   const total = now.at(-1)?.count ?? 0;
   if (!before || (before.at(-1)?.count ?? 0) > total) return now;
   return now.map(({ limit, count }, index) => ({ limit, count: count - (before[index]?.count ?? 0) }));
 }
 
-/** The limit below which the share `q` of the events lies; undefined when there were none. */
+/**
+ * Returns the upper limit of the bucket that contains quantile `q`, or undefined if the histogram is empty.
+ */
 export function upTo(histogram: Histogram, q: number): number | undefined {
   const total = histogram.at(-1)?.count ?? 0;
   if (total === 0) return undefined;
   const found = histogram.findIndex(({ count }) => count >= total * q);
-  // Beyond the last limit all that is known is that it was longer.
+  // For the +Inf bucket, report the highest finite limit, which is a lower bound.
   return histogram[found]?.limit === Number.POSITIVE_INFINITY
     ? histogram[found - 1]?.limit
     : histogram[found]?.limit;

@@ -5,7 +5,7 @@ test.each([
   ['3.3.25', true],
   ['3.4.16', true],
   ['3.4.20', true],
-  // Of Debian 12 and 13.
+  // The versions in Debian 12 and 13.
   ['3.4.23', false],
   ['3.5.16', false],
   ['3.5.2', true],

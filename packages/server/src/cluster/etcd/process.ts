@@ -1,6 +1,6 @@
 /**
- * This node's member of etcd. It is a process of its own that outlives the daemon, as guests do: a restart or upgrade of
- * the daemon takes no vote from the cluster.
+ * Manages this node's etcd member. Like a guest, it runs as a separate process that outlives the daemon, so
+ * restarting or upgrading the daemon does not cost the cluster a vote.
  */
 import { spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
@@ -23,12 +23,15 @@ export type Links = Pick<Member, 'address' | 'address1'>;
 export interface EtcdStart {
   readonly node: string;
   readonly member: Links;
-  /** `name=peerURL,…` of all members, this one included. */
+  /** `name=peerURL,…` for all members, including this one. */
   readonly initialCluster: string;
   readonly isNew: boolean;
 }
 
-/** Versions that lose or damage data (etcd's changelog): 3.4 before 3.4.21, 3.5.0 to 3.5.5. */
+/**
+ * Returns true for versions that can lose or corrupt data according to the etcd changelog: before 3.4.21, and
+ * 3.5.0 to 3.5.5.
+ */
 export function damagesData(version: string): boolean {
   const [major = 0, minor = 0, patch = 0] = version.split('.').map(Number);
   return major === 3 && ((minor === 4 && patch < 21) || (minor === 5 && patch <= 5) || minor < 4);
@@ -37,7 +40,7 @@ export function damagesData(version: string): boolean {
 export class EtcdProcess {
   private readonly folder: string;
   private readonly pidFile: string;
-  /** What the running one was started with. */
+  /** Records the settings that the running process was started with. */
   private readonly settingsFile: string;
 
   constructor(private readonly paths: DataPaths) {
@@ -50,12 +53,12 @@ export class EtcdProcess {
     return readPidFile(this.pidFile) !== undefined;
   }
 
-  /** It was started, and has ended by itself. */
+  /** True if etcd was started and has exited unexpectedly. */
   get hasEnded(): boolean {
     return !this.isRunning && existsSync(this.pidFile);
   }
 
-  /** Seconds since its start; 0 while it does not run. */
+  /** Uptime in seconds, or 0 if etcd is not running. */
   get age(): number {
     const process = readPidFile(this.pidFile);
     return process ? uptimeOf(process, uptime()) : 0;
@@ -65,7 +68,7 @@ export class EtcdProcess {
     return existsSync(join(this.folder, 'member'));
   }
 
-  /** Whether the running one answers at these addresses, and trusts those whom this node trusts now. */
+  /** Returns whether the running etcd listens on these addresses and uses the current set of trusted CAs. */
   isUpToDate(member: Links): boolean {
     const text = readTextIfPresent(this.settingsFile);
     if (text === undefined) return false;
@@ -73,7 +76,10 @@ export class EtcdProcess {
     return JSON.stringify([urls, trusted]) === this.settingsOf(member) && !missing.some(isOwnAddress);
   }
 
-  /** Starts it on its data, or on `start.initialCluster` when it has none. No error when it runs. */
+  /**
+   * Starts etcd with its existing data, or bootstraps it from `initialCluster` if it has none. Does nothing
+   * if it is already running.
+   */
   async start({ node, member, initialCluster, isNew }: EtcdStart): Promise<void> {
     if (this.isRunning) return;
     await etcdVersion();
@@ -88,7 +94,8 @@ export class EtcdProcess {
       ...['--listen-client-urls', clientUrls(here).join(','), '--advertise-client-urls', clients],
       ...['--listen-peer-urls', peerUrls(here).join(','), '--initial-advertise-peer-urls', peers],
       ...['--initial-cluster', initialCluster, '--initial-cluster-state', isNew ? 'new' : 'existing'],
-      // IDs derive from it. Members of an earlier cluster at these addresses must not take this one for theirs.
+      // Cluster and member IDs derive from the token. A random one stops members of an earlier cluster at
+      // these addresses from mistaking this cluster for theirs.
       ...(isNew ? ['--initial-cluster-token', randomBytes(12).toString('hex')] : []),
       ...['--cert-file', cert, '--key-file', key, '--trusted-ca-file', ca, '--client-cert-auth'],
       ...[
@@ -101,7 +108,7 @@ export class EtcdProcess {
         '--peer-client-cert-auth',
       ],
       ...['--auto-compaction-mode', 'periodic', '--auto-compaction-retention', '1h'],
-      // A node that comes back must not disturb the leader; the default only from 3.5 on.
+      // Pre-vote keeps a rejoining node from disrupting the leader. It is only the default since etcd 3.5.
       '--pre-vote',
     ];
     const log = openSync(join(this.paths.log, 'etcd.log'), 'a', 0o640);
@@ -121,7 +128,10 @@ export class EtcdProcess {
     }
   }
 
-  /** Starts it again on its data; on nothing when it has none and `initialCluster` is not known. */
+  /**
+   * Starts etcd as a member of an existing cluster. Does nothing if it has no data and `initialCluster` is
+   * not given.
+   */
   async resume(node: string, member: Links, initialCluster?: string): Promise<void> {
     if (this.isRunning || (!this.hasData && initialCluster === undefined)) return;
     await this.start({
@@ -137,8 +147,8 @@ export class EtcdProcess {
   }
 
   /**
-   * Ends it and starts it again at once. Killed, since it would wait seconds for those who watch it; what it has acknowledged is on
-   * its disk.
+   * Restarts etcd immediately. Uses SIGKILL because a graceful shutdown waits seconds for watchers.
+   * Acknowledged writes are already on disk.
    */
   async restart(node: string, member: Links): Promise<void> {
     const process = readPidFile(this.pidFile);
@@ -160,7 +170,9 @@ export class EtcdProcess {
     removePidFile(this.pidFile);
   }
 
-  /** `missing`: addresses at which it does not listen, as the machine has lacked them. */
+  /**
+   * `missing` lists the addresses that etcd does not listen on because the host did not have them at startup.
+   */
   private settingsOf(member: Links, missing: readonly string[] = []): string {
     const trusted = createHash('sha256')
       .update(readFileSync(clusterFiles(this.paths).ca))
@@ -168,7 +180,7 @@ export class EtcdProcess {
     return JSON.stringify([clientUrls(member), trusted, ...(missing.length > 0 ? [missing] : [])]);
   }
 
-  /** A member that was removed cannot use its data again. */
+  /** Stops etcd and deletes its data, which a removed member cannot reuse. */
   async discard(): Promise<void> {
     if (!this.isRunning && !existsSync(this.folder)) return;
     await this.stop();
@@ -176,14 +188,20 @@ export class EtcdProcess {
   }
 }
 
-/** etcd does not start with an address that the machine lacks, although the other network may work. */
+/**
+ * Returns only the addresses that the host currently has. etcd refuses to start if one is missing, even
+ * though the other network may work.
+ */
 function linksHere(member: Links): Links {
   const [address, address1] = addressesOf(member).filter(isOwnAddress);
   if (address === undefined) return member;
   return { address, ...(address1 === undefined ? {} : { address1 }) };
 }
 
-/** Version of the installed etcd; rejects with 'unsupported' when there is none or when it damages data. */
+/**
+ * Returns the installed etcd version. Rejects with 'unsupported' if etcd is missing or the version can lose
+ * data.
+ */
 export async function etcdVersion(): Promise<string> {
   const found = await run('etcd', ['--version']).catch((cause: unknown) => {
     throw new RyokanError(

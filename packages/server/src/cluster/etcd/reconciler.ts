@@ -1,7 +1,7 @@
 /**
- * Keeps this node's member of etcd as cluster.json wants it: whether it has a vote, where it answers, whom it trusts. Each node
- * looks after its own member, and all look after those of nodes that were removed. Every step can be repeated, so an
- * interrupted one is completed by the next round.
+ * Reconciles this node's etcd member with cluster.json: whether it votes, its addresses and the CAs that it
+ * trusts. Each node manages its own member, and any node may remove the members of removed nodes. Every step
+ * is idempotent, so the next run completes an interrupted one.
  */
 import { existsSync, renameSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -51,21 +51,21 @@ import { RestoredCluster } from '../restored-cluster.ts';
 import { type EtcdMember, EtcdMembers } from './members.ts';
 import type { EtcdProcess } from './process.ts';
 
-/** Between two rounds without a reason (ms). */
+/** Interval between periodic runs. */
 const roundEvery = 5000;
-/** Between two looks whether this node's etcd has ended, as with a full disk (ms). */
+/** Interval for checking whether this node's etcd has exited, for example because the disk is full. */
 const lookEvery = 500;
-/** So often in a row it is started again at once; one that cannot run would keep a processor busy. */
+/** Maximum number of consecutive immediate restarts, so that a crash loop does not keep a CPU busy. */
 const quickRestarts = 30;
-/** Seconds after which it counts as running. */
+/** Uptime after which etcd counts as stable and the restart counter is reset. */
 const steadyAfter = 10;
-/** Between rounds that left something to do, which waits for another member: so long (ms), and so often. */
+/** Delay in ms and maximum number of quick retries after a run that had to wait for another member. */
 const soon = { time: 1000, most: 30 };
 
-/** Milliseconds for which an address must be missing before the node gives another one to the others. */
+/** How long the node's address must be missing before the node announces a different one. */
 const moveAfter = 60_000;
 
-/** Milliseconds for which a node waits until those that joined before it have their vote. */
+/** Maximum time that a node waits for nodes that joined earlier to become voters first. */
 const headStart = 60_000;
 
 export interface RoundParts {
@@ -77,7 +77,7 @@ export interface RoundParts {
 
 interface Round {
   readonly members: Members;
-  /** This node as it is now, which cluster.json may not know yet. */
+  /** This node's current state, which cluster.json may not reflect yet. */
   readonly self: Member;
 }
 
@@ -90,13 +90,13 @@ export class EtcdRounds {
   private nextSoon: NodeJS.Timeout | undefined;
   private round: Promise<void> | undefined;
   private isDue = false;
-  /** The last round has left something to do. */
+  /** True if the last run left work to do. */
   private isUnfinished = false;
-  /** Such rounds in a row. */
+  /** Number of consecutive unfinished runs. */
   private unfinished = 0;
-  /** Since when this machine lacks the address that the others know. */
+  /** When the node's address in cluster.json was first found missing on this host. */
   private missingSince: number | undefined;
-  /** Since when this node lets earlier ones get their vote first. */
+  /** When this node began waiting for earlier nodes to become voters. */
   private waitsSince: number | undefined;
   private stopWatch: (() => void) | undefined;
 
@@ -115,7 +115,7 @@ export class EtcdRounds {
       if (this.etcd.age > steadyAfter) this.restarts = 0;
       else if (!this.round && this.etcd.hasEnded && this.restarts++ < quickRestarts) look();
     }, lookEvery).unref();
-    // cluster.json, and what the others say of themselves beside it.
+    // The prefix covers cluster.json and the status documents that the other nodes publish next to it.
     this.stopWatch ??= this.parts.store.watch('cluster', look);
     look();
   }
@@ -130,7 +130,10 @@ export class EtcdRounds {
     this.stopWatch = undefined;
   }
 
-  /** One round at a time; a failed one is repeated by the next. What changed during one calls for another. */
+  /**
+   * Triggers reconciliation. Runs never overlap, and a trigger during a run schedules another one. A failed
+   * run is retried by the next.
+   */
   run(): Promise<void> {
     this.isDue = true;
     this.round ??= this.runWhileDue().finally(() => {
@@ -168,7 +171,7 @@ export class EtcdRounds {
     if (!members) return;
     const stored = allMembers(members).get(settings.node);
     if (store.removed !== undefined) {
-      // It is leaving, and may have the only vote until another node has one.
+      // This node is leaving, but it may be the only voter until another node is promoted.
       if (stored) await this.etcd.resume(settings.node, stored);
       return;
     }
@@ -181,7 +184,7 @@ export class EtcdRounds {
     if (!this.etcd.isRunning && this.etcd.hasData && (await this.hasChangedSince(members))) return;
     await this.announce(stored, self);
     await this.withMembers(async (etcd) => {
-      // One vote changes at a time: the next round knows who is left.
+      // Change only one voter at a time. The next run sees the updated membership.
       if (await this.removeOthers(etcd, known, round)) return;
       await this.renew(etcd, known, round);
       await this.keepVote(etcd, known, round);
@@ -193,14 +196,17 @@ export class EtcdRounds {
     await this.restored.tell(members);
   }
 
-  /** This node with the addresses that it has now: the one in cluster.json may have gone from the machine. */
+  /**
+   * Returns this node's member entry with its current addresses. The address in cluster.json may no longer
+   * exist on the host.
+   */
   private present(stored: Member): Member {
     const { settings, paths } = this.parts;
     const isWitness = stored.port === 0;
     const usual = nodeAddress(settings);
     if (isOwnAddress(stored.address)) this.missingSince = undefined;
     else this.missingSince ??= performance.now();
-    // An interface that is down for a moment, or comes up late after a boot, is no move.
+    // An interface that is briefly down or comes up late after boot does not count as an address change.
     const isGone = this.missingSince !== undefined && performance.now() - this.missingSince > moveAfter;
     const hasMoved = isGone && ownAddresses().includes(usual) && usual !== stored.address1;
     return {
@@ -216,7 +222,10 @@ export class EtcdRounds {
     };
   }
 
-  /** etcd's members. After a boot this node's own may be needed for the quorum that the question asks for. */
+  /**
+   * Lists the etcd members. The query needs quorum, so after a reboot this node's own member may have to be
+   * started first.
+   */
   private async knownMembers({ members, self }: Round): Promise<EtcdMember[]> {
     const { store, settings, log } = this.parts;
     const isIdle = !this.etcd.isRunning && this.etcd.hasData;
@@ -230,11 +239,11 @@ export class EtcdRounds {
       }
       const listens = this.etcd.isUpToDate(self);
       if (this.etcd.isRunning && !listens) {
-        // Nobody can lose a quorum that is not there.
+        // There is no quorum to lose, so restart without taking the restart lock.
         log.info({ address: self.address }, 'etcd starts again with other addresses or certificates');
         await this.etcd.restart(settings.node, self);
       } else await this.etcd.resume(settings.node, self);
-      // etcd could not say yet where its members are now; cluster.json may.
+      // etcd could not report its members' current addresses, so also try those in cluster.json.
       const own = this.etcd.isRunning ? clientUrls(self) : [];
       const voters = votersOf(members).flatMap((name) => allMembers(members).get(name) ?? []);
       const urls = [...new Set([...own, ...voters.flatMap(clientUrls)])];
@@ -245,21 +254,22 @@ export class EtcdRounds {
   }
 
   /**
-   * Whether the others have changed the members while this node was off; another round follows then. Its etcd must not start with the
-   * trust of that time.
+   * Returns whether the membership changed while this node was down, and schedules another run if so. The
+   * local etcd must not start with an outdated set of trusted CAs.
    */
   private async hasChangedSince({ version }: Members): Promise<boolean> {
     const { store, settings } = this.parts;
-    // A commit returns when the copy has everything before it.
+    // A commit returns only after the replica has caught up with all earlier changes.
     await store.commit([], [forgetTrust(settings.node)]);
     await reportTrust(store, settings.node, '', false);
-    // These commits ask for another round themselves, which says nothing of the members.
+    // Compare versions instead of checking `isDue`, which the commits above set even if the membership is
+    // unchanged.
     const hasChanged = readMembers(store)?.version !== version;
     this.isDue ||= hasChanged;
     return hasChanged;
   }
 
-  /** Tells the others what has changed about this node: address, port, certificates. */
+  /** Publishes changes to this node's address, port or certificates in cluster.json. */
   private async announce(stored: Member, self: Member): Promise<void> {
     const { store, paths, settings } = this.parts;
     await refreshCertificate(paths, settings.node, [self.address, ...ownAddresses()]);
@@ -269,8 +279,8 @@ export class EtcdRounds {
   }
 
   /**
-   * Takes those out that are no members of the cluster any more, or that leave it once another one has their vote. True when there was
-   * one.
+   * Removes an etcd member whose node has left or is leaving the cluster, provided that another voter exists.
+   * Returns true if it found such a member.
    */
   private async removeOthers(
     etcd: EtcdMembers,
@@ -283,14 +293,16 @@ export class EtcdRounds {
       if (member && !member.leaving) continue;
       if (!hasVoterBeside(one, known)) continue;
       if (await this.expel(etcd, one, known)) this.isDue = true;
-      // The member that starts anew may need the vote of this one.
+      // The member that is restarting may need this member's vote for quorum.
       else await this.etcd.resume(this.parts.settings.node, self);
       return true;
     }
     return false;
   }
 
-  /** Takes a member out of etcd; false: another one is starting anew, and this has to wait. */
+  /**
+   * Removes a member from etcd. Returns false if the removal must wait because another member is restarting.
+   */
   private async expel(etcd: EtcdMembers, one: EtcdMember, known: readonly EtcdMember[]): Promise<boolean> {
     if (!(await this.turn.take())) {
       this.isUnfinished = true;
@@ -299,15 +311,19 @@ export class EtcdRounds {
     const others = votersBeside(one, known);
     const [next] = others;
     if (next) await etcd.handOver(one.id, next.id);
-    // An answer of the one that goes would say nothing of the others. When one of two is left, it has to know, or it would wait for the
-    // vote of the other for ever (etcd-io/etcd, issue 10563).
+    // Send the request to the remaining members, because a response from the departing one does not prove
+    // that they applied it. In a two-member cluster, a survivor that missed the removal would wait forever
+    // for the other vote (etcd-io/etcd, issue 10563).
     const urls = others.flatMap(({ clientURLs }) => clientURLs);
     await this.withMembers((remaining) => remaining.remove(one.id), urls);
     await this.turn.end();
     return true;
   }
 
-  /** Starts this node's member again when it has to answer elsewhere or to trust others; the rest of them goes on meanwhile. */
+  /**
+   * Restarts this node's member if its addresses or trusted CAs have changed. The other members keep serving
+   * in the meantime.
+   */
   private async renew(
     etcd: EtcdMembers,
     known: readonly EtcdMember[],
@@ -319,13 +335,14 @@ export class EtcdRounds {
     if (!this.etcd.isRunning || this.etcd.isUpToDate(self)) return;
     const mine = known.find(({ name }) => name === settings.node);
     const urls = peerUrls(self);
-    // etcd sorts them.
+    // etcd returns the URLs sorted.
     const isElsewhere = mine?.peerURLs.join() !== [...urls].sort().join();
     if (mine && !mine.isLearner && isElsewhere) await etcd.move(mine.id, urls);
     const others = known.filter((one) => one !== mine && !one.isLearner && one.name !== '');
     const isAlone = others.length === 0 || self.leaving !== undefined;
     if (!isAlone && !(await this.turn.take())) return;
-    // Where the only vote is going to be, the others have to read before it goes.
+    // The only voter is changing its address. Give the other nodes time to read the new one before it
+    // restarts.
     if (mine && isElsewhere && others.length === 0) await sleep(1000);
     const next = others.find(({ name }) => allMembers(members).has(name));
     if (mine && next) await etcd.handOver(mine.id, next.id);
@@ -348,7 +365,8 @@ export class EtcdRounds {
       await this.etcd.discard();
     } else if (mine) {
       if (mine.name === '' && !this.etcd.isRunning && this.etcd.hasData) {
-        // It has lost what it has received, or has data of an earlier membership; the next round begins anew.
+        // The member has lost its replicated data or has data from an earlier membership. The next run adds
+        // it again from scratch.
         await etcd.remove(mine.id);
         await this.etcd.discard();
         this.isDue = true;
@@ -367,7 +385,10 @@ export class EtcdRounds {
     }
   }
 
-  /** Nodes that joined before it get their vote first, unless they are off for long. */
+  /**
+   * Returns whether it is this node's turn to become a voter. Nodes that joined earlier go first, unless they
+   * stay offline for too long.
+   */
   private isNext(known: readonly EtcdMember[], members: Members): boolean {
     this.waitsSince ??= performance.now();
     const isNext =
@@ -377,7 +398,7 @@ export class EtcdRounds {
     return isNext;
   }
 
-  /** Commits go to this node's own member first, and to those that vote. */
+  /** Points the store at the voting members, with this node's own member first. */
   private async connect(known: readonly EtcdMember[], { self }: Round): Promise<void> {
     const urls = known.filter(({ isLearner }) => !isLearner).flatMap(({ clientURLs }) => clientURLs);
     const own = clientUrls(self);
@@ -390,7 +411,7 @@ export class EtcdRounds {
     return this.parts.store.connect(ownConnection(this.parts.paths, endpoints));
   }
 
-  /** The last steps of changes that all members take part in. */
+  /** Completes changes that involve all members, such as node removal and CA migration. */
   private async settle(members: Members): Promise<void> {
     const { store, paths } = this.parts;
     const leaving = Object.keys(members.nodes).filter((name) => members.nodes[name]?.leaving);
@@ -400,7 +421,7 @@ export class EtcdRounds {
       if (gone.length > 0) await forgetMembers(store, gone);
     }
     if (notUpToDate(store, members).length > 0) return;
-    // Everybody trusts this node's own authority by now.
+    // All members now trust this node's own CA.
     const { next, cert } = clusterFiles(paths);
     if (existsSync(next)) {
       renameSync(next, cert);
@@ -434,7 +455,7 @@ export class EtcdRounds {
     }
   }
 
-  /** Until a member of etcd answers there with a majority behind it. */
+  /** Waits until a member at one of `endpoints` responds and has quorum. */
   async untilServing(endpoints: readonly string[], patience = 20_000): Promise<void> {
     const client = new EtcdClient(endpoints, clusterTls(this.parts.paths));
     try {
@@ -451,7 +472,10 @@ export class EtcdRounds {
   }
 }
 
-/** What cluster.json has of a member of etcd, which has no name until it has started for the first time. */
+/**
+ * Returns the cluster.json entry for an etcd member. A member that has never started has no name, so it is
+ * matched by peer URL.
+ */
 function memberOf(one: EtcdMember, members: ReadonlyMap<string, Member>): Member | undefined {
   if (one.name !== '') return members.get(one.name);
   return [...members.values()].find((member) => peerUrls(member).some((url) => one.peerURLs.includes(url)));
@@ -463,7 +487,10 @@ const votersBeside = (one: EtcdMember, known: readonly EtcdMember[]): EtcdMember
 const hasVoterBeside = (one: EtcdMember, known: readonly EtcdMember[]): boolean =>
   votersBeside(one, known).length > 0;
 
-/** The first argument of a new member's etcd: it names all members, and itself by its own name. */
+/**
+ * Builds `--initial-cluster` for a new member. It lists all members and uses this node's name for its own
+ * URLs.
+ */
 function initialCluster(members: readonly EtcdMember[], node: string, self: Member): string {
   const own = peerUrls(self);
   return members

@@ -1,4 +1,7 @@
-/** The guard process of this node (packages/guard/main.c): started, asked, ended. It outlives the daemon, as guests do. */
+/**
+ * Starts, queries and stops this node's guard process (packages/guard/main.c). Like a guest, the guard
+ * outlives the daemon.
+ */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -13,7 +16,7 @@ import { limits } from './keys.ts';
 
 const here = dirname(fileURLToPath(import.meta.url));
 const program = join(here, 'ryokan-guard');
-/** Milliseconds for an answer; the end waits for the cluster. */
+/** Response timeouts. The `end` request gets longer because it waits for the cluster. */
 const patience = 3000;
 const endPatience = 8000;
 
@@ -21,18 +24,18 @@ export const guardSocket = (paths: DataPaths): string => join(paths.run, 'guard.
 const pidFile = (paths: DataPaths): string => join(paths.run, 'guard.pid');
 
 export interface GuardStatus {
-  /** alive: heartbeats succeed, and HA guests may run. */
+  /** In phase `alive`, heartbeats succeed and HA guests may run. */
   readonly phase: 'waiting' | 'alive' | 'killing' | 'idle';
-  /** Milliseconds since the last successful heartbeat was sent; -1: none yet. */
+  /** Time in ms since the last successful heartbeat was sent, or -1 if there has been none. */
   readonly heartbeatAge: number;
   readonly guests: number;
-  /** Identity of the watchdog; empty while none runs. */
+  /** The watchdog's identity string, or empty if no watchdog is running. */
   readonly watchdog: string;
-  /** Seconds, as the watchdog confirmed them. */
+  /** Watchdog timeout in seconds, as confirmed by the device. */
   readonly timeout: number;
-  /** Why the watchdog does not run. */
+  /** The reason why the watchdog is not running. */
   readonly problem: string;
-  /** The watchdog has caused the last boot. */
+  /** True if the last reboot was caused by the watchdog. */
   readonly resetLastTime: boolean;
   readonly realtime: boolean;
   readonly locked: boolean;
@@ -40,7 +43,7 @@ export interface GuardStatus {
 
 export const isGuardRunning = (paths: DataPaths): boolean => readPidFile(pidFile(paths)) !== undefined;
 
-/** Folders that hold the control groups of all guests, in each hierarchy by which they can be killed. */
+/** Returns the parent directory of all guest cgroups in each hierarchy that can be used to kill them. */
 function groupParents(controlGroup: string): string[] {
   const { v1, v2 } = cgroupMounts();
   const mounts = v1.cpu === undefined ? [v2?.path] : [v1.cpu, v1.freezer];
@@ -49,7 +52,7 @@ function groupParents(controlGroup: string): string[] {
   );
 }
 
-/** No error when it runs. `watchdog`: path of a device. */
+/** Starts the guard unless it is already running. `watchdog` is the device path. */
 export function startGuard(paths: DataPaths, controlGroup: string, watchdog: string): void {
   if (isGuardRunning(paths)) return;
   const parents = groupParents(controlGroup);
@@ -74,7 +77,7 @@ export function startGuard(paths: DataPaths, controlGroup: string, watchdog: str
   child.unref();
 }
 
-/** Ends it in order; the watchdog ends with it. False when the guard has to stay. */
+/** Stops the guard cleanly, which also stops the watchdog. Returns false if the guard has to keep running. */
 export async function endGuard(paths: DataPaths, how: 'fenced' | 'open'): Promise<boolean> {
   if (!isGuardRunning(paths)) return true;
   if ((await askGuard(paths, `end ${how}`, endPatience)) !== 'ended') return false;
@@ -82,13 +85,13 @@ export async function endGuard(paths: DataPaths, how: 'fenced' | 'open'): Promis
   return true;
 }
 
-/** Undefined: it does not run, or does not answer. */
+/** Returns undefined if the guard is not running or does not respond. */
 export async function guardStatus(paths: DataPaths): Promise<GuardStatus | undefined> {
   const answer = isGuardRunning(paths) ? await askGuard(paths, 'status') : undefined;
   return answer === undefined ? undefined : (JSON.parse(answer) as GuardStatus);
 }
 
-/** One request and its answer, a line each; undefined without an answer. */
+/** Sends a one-line request and returns the one-line response, or undefined if there is none. */
 export function askGuard(paths: DataPaths, request: string, time = patience): Promise<string | undefined> {
   return new Promise((resolve) => {
     let answer = '';
@@ -104,8 +107,9 @@ export function askGuard(paths: DataPaths, request: string, time = patience): Pr
 }
 
 /**
- * Put before a program and its arguments to start it as part of an HA guest. It joins these control groups, and becomes the
- * program only if the guard lets the guest run here; root has to start it.
+ * Returns a command prefix for running a program as part of an HA guest. The wrapper joins the given cgroups
+ * and executes the program only if the guard allows the guest to run on this node. It must be started as
+ * root.
  */
 export const underGuard = (paths: DataPaths, vmid: number, groups: readonly string[]): string[] => [
   program,
@@ -116,7 +120,7 @@ export const underGuard = (paths: DataPaths, vmid: number, groups: readonly stri
   '--',
 ];
 
-/** Starts the watchdog at `path` and never feeds it. */
+/** Returns a command that arms the watchdog at `path` and never feeds it. */
 export const testWatchdogCommand = (path: string): string[] => [
   program,
   'test',

@@ -11,7 +11,7 @@ import { Heartbeat } from './heartbeat.ts';
 import { keys, limits, silenceLimit } from './keys.ts';
 import { HeartbeatSight } from './peer-liveness.ts';
 
-/** Transactions on a map. Everybody sees each change at once, except those who are cut off. */
+/** A fake etcd backed by a map. All registered watchers see each change immediately. */
 class Etcd {
   readonly data = new Map<string, { value: string; revision: number }>();
   readonly watchers = new Set<HeartbeatSight>();
@@ -56,15 +56,15 @@ class Etcd {
   }
 }
 
-/** A node with its guard, as far as the heartbeat process sees it. */
+/** A simulated node and its guard, from the heartbeat process's point of view. */
 class Node {
   readonly sight: HeartbeatSight;
   readonly heartbeat: Heartbeat;
   readonly heard: string[] = [];
   isCut = false;
-  /** Its heartbeats arrive, their answers do not. */
+  /** Its heartbeats reach etcd, but the responses are lost. */
   isDeaf = false;
-  /** When it was last told that a heartbeat has succeeded counts as sent (ms). */
+  /** Send time in ms of the last successful heartbeat, as reported to the guard. */
   lastSent = 0;
 
   constructor(
@@ -142,7 +142,7 @@ test('a silent node is fenced after the limit, not before, and takes part again 
   two.isCut = false;
   two.heard.length = 0;
   await seconds(2);
-  // It may not run HA guests until the guard says that none is left.
+  // The node may not run HA guests until its guard confirms that the old ones are gone.
   expect(two.heard).toEqual(['fenced 100 101', 'fenced 100 101']);
   await two.heartbeat.rejoin();
   expect(fenced()).toEqual([]);
@@ -202,7 +202,7 @@ test('a heartbeat that an election has delayed counts from when it was sent', as
 test('no answer lets a guard count from a later moment than the others do', async () => {
   const [one, two] = nodes;
   for (let round = 0; round < 300; round++) {
-    // Any pattern of lost answers, the same in each run.
+    // An arbitrary but deterministic pattern of lost responses.
     two.isDeaf = (round * 7919) % 11 < 7;
     await seconds(1);
     const counted = one.sight.beats.get('pve2')?.at ?? 0;

@@ -1,6 +1,7 @@
 /**
- * The heartbeats of a node: a transaction each second that fails once another node has fenced this one, and the reverse, the
- * transaction that fences a node that has been silent for too long. Of the two, one wins.
+ * Sends this node's heartbeats and fences silent nodes. A heartbeat is an etcd transaction, sent every
+ * second, that fails if the node has been fenced. A fence is a transaction that fails if a new heartbeat has
+ * arrived. If the two race, only one succeeds.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
@@ -19,11 +20,14 @@ import {
 } from './keys.ts';
 import type { HeartbeatSight } from './peer-liveness.ts';
 
-/** What the guard is told; see packages/guard/main.c. */
+/** Messages to the guard. See packages/guard/main.c. */
 export interface GuardWords {
-  /** A heartbeat has succeeded that was sent then, in nanoseconds of the monotonic clock. */
+  /** Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. */
   sent(at: bigint): void;
-  /** Others may run these guests by now; the guard answers with `gone` when none of them runs here. */
+  /**
+   * Reports that the node was fenced, so other nodes may already be running these guests. The guard replies
+   * with `gone` once none of them runs here.
+   */
   fenced(guests: readonly number[]): void;
   log(line: string): void;
 }
@@ -34,28 +38,31 @@ export interface HeartbeatParts {
   readonly client: () => Pick<EtcdClient, 'request'> | undefined;
   readonly sight: Pick<HeartbeatSight, 'silent' | 'see' | 'seeAnswers'>;
   readonly guard: GuardWords;
-  /** Nanoseconds of the monotonic clock. */
+  /** Monotonic clock in ns. */
   readonly clock: () => bigint;
-  /** Milliseconds since the machine's start, with the time that it has slept. */
+  /** Time since boot in ms, including time spent suspended. */
   readonly uptime: () => number;
 }
 
-/** Milliseconds that the others have for their first heartbeat after a failure that has cut off this node, too, and maybe all. */
+/**
+ * After this node recovers from an outage, which may have affected all nodes, the others get this long to
+ * send a heartbeat before it fences them.
+ */
 const returnTime = 3000;
-/** Milliseconds for an answer. The next heartbeat does not wait for it: it asks another member. */
+/** The next heartbeat does not wait for a slow response. It is sent to another member instead. */
 const patience = 4000;
 
 export class Heartbeat {
   readonly #parts: HeartbeatParts;
-  /** VMIDs that the guard looks after, as text; undefined until it has said so. */
+  /** Space-separated VMIDs that the guard protects. Undefined until the guard has reported them. */
   #guests: string | undefined;
   #storedGuests: string | undefined;
   #storing: Promise<void> | undefined;
-  /** The newest heartbeat that has been answered: when it was sent, in ms since the machine's start. */
+  /** The latest acknowledged heartbeat. `sent` is in ms since boot. */
   #answered: { readonly sent: number; readonly revision: number } | undefined;
-  /** Since when its heartbeats are answered again after they had failed for long: ms since the machine's start. */
+  /** When heartbeats began to succeed again after a long outage, in ms since boot. */
   #backSince = Number.NEGATIVE_INFINITY;
-  /** Revision of the fence that the guard was asked about. */
+  /** Revision of the fence that was last reported to the guard. */
   #fence = 0;
   #isOver = false;
 
@@ -63,7 +70,7 @@ export class Heartbeat {
     this.#parts = parts;
   }
 
-  /** Called every second, whether the last one has been answered or not. */
+  /** Sends a heartbeat. Called every second, even if the previous one is still pending. */
   async beat(): Promise<void> {
     if (this.#isOver) return;
     const { node, beat, guard, sight } = this.#parts;
@@ -93,12 +100,12 @@ export class Heartbeat {
     guard.fenced(vmidsOf(decode(guarded?.value)));
   }
 
-  /** The guard looks after these guests from now on. */
+  /** Updates the list of guests that the guard protects. */
   guard(guests: string): void {
     this.#guests = guests;
   }
 
-  /** None of the guests runs here that the guard was asked about: this node takes part again. */
+  /** Removes this node's fence. Called when the guard confirms that none of the fenced guests runs here. */
   async rejoin(): Promise<void> {
     const { node, guard } = this.#parts;
     const revision = this.#fence;
@@ -127,15 +134,15 @@ export class Heartbeat {
         failure: [read(keys.beat(node)), read(keys.fence(node))],
       });
       if (answer?.succeeded) guard.log(`node '${node}' has been silent for too long and is fenced`);
-      // It has been heard elsewhere, or somebody was faster.
+      // A newer heartbeat exists, or another node fenced it first.
       for (const { response_range } of answer?.succeeded ? [] : (answer?.responses ?? []))
         for (const found of response_range?.kvs ?? []) sight.see(found);
     }
   }
 
   /**
-   * The last word. `fenced`: no HA guest runs here, and others may have them. `open`: HA is off, and nobody may take the guests
-   * that go on running.
+   * Stops the heartbeats. With `fenced`, no HA guest runs here and other nodes may take them over. With
+   * `open`, HA is disabled and the guests keep running, so no node may take them over.
    */
   async end(how: 'fenced' | 'open'): Promise<boolean> {
     const { node } = this.#parts;
@@ -152,7 +159,7 @@ export class Heartbeat {
     return this.#isOver;
   }
 
-  /** One after the other: an older list must not replace a newer one. */
+  /** Stores the guest list, one write at a time, so that an older list cannot overwrite a newer one. */
   async #storeGuests(): Promise<void> {
     if (this.#storing) return;
     const guests = this.#guests ?? '';
@@ -168,7 +175,10 @@ export class Heartbeat {
     this.#storing = undefined;
   }
 
-  /** Undefined: no answer, which says nothing about whether it was done. */
+  /**
+   * Returns undefined if there was no response. The transaction may or may not have been applied in that
+   * case.
+   */
   async #transact(request: object): Promise<TransactionResponse | undefined> {
     try {
       return await this.#parts

@@ -1,11 +1,11 @@
 /**
- * What nodes with HA guests write into etcd beside the configuration. These keys change every second, so they are no documents:
- * nobody follows them but who measures heartbeats.
- *
- * beat/NODE      this node's guard heard of a heartbeat; rewritten every second
- * guarded/NODE   VMIDs of the guests that the node's guard kills when its heartbeats fail
- * fence/NODE     none of those runs there, and none may start, until the node has removed this key
- * manager        the node that manages HA
+ * The etcd keys that HA nodes use outside the config store. They change every second, so they are not
+ * documents, and only processes that monitor heartbeats watch them.
+ * - `beat/NODE`: the node's heartbeat, rewritten every second.
+ * - `guarded/NODE`: VMIDs of the guests that the node's guard kills if heartbeats fail.
+ * - `fence/NODE`: the node is fenced. None of its guarded guests runs there, and none may start until the
+ *   node removes this key.
+ * - `manager`: the node that runs the HA manager.
  */
 import {
   type Compare,
@@ -17,7 +17,7 @@ import {
 
 export const haPrefix = '/ryokan-ha/';
 
-/** What every node has to know of the others without delay. */
+/** Prefixes of the keys that every node must see without delay. */
 export const sightPrefixes = [`${haPrefix}beat/`, `${haPrefix}fence/`] as const;
 
 export const keys = {
@@ -27,37 +27,43 @@ export const keys = {
   manager: `${haPrefix}manager`,
 } as const;
 
-/** Value of `beat/NODE`. How long a node may be silent is its own word, so that all measure it alike while settings change. */
+/**
+ * Value of `beat/NODE`. Each node publishes its own timeouts, so that all observers apply the same limit
+ * while settings are changing.
+ */
 export interface Beat {
-  /** Seconds after which its guard kills its HA guests, counted from when the last successful heartbeat was sent. */
+  /** Seconds after sending the last successful heartbeat at which the guard kills the HA guests. */
   readonly deadline: number;
-  /** Seconds after which the watchdog resets a node whose guard does nothing. */
+  /** Seconds after which the watchdog resets the node if the guard hangs. */
   readonly watchdog: number;
-  /** Milliseconds by which guard and observers count this heartbeat as sent earlier: see `deduction`. */
+  /** Time in ms by which the guard and observers backdate this heartbeat. See `deduction`. */
   readonly deducted?: number;
-  /** The newest heartbeat that had been answered: its revision, and how long before this one it was sent (ms). */
+  /** The latest acknowledged heartbeat: its revision, and how many ms before this heartbeat it was sent. */
   readonly last?: { readonly revision: number; readonly ago: number };
 }
 
-/** Milliseconds without an answer that cost nothing, as elections and slow disks cause them. */
+/** Time without a response that causes no backdating. Elections and slow disks cause such gaps. */
 const free = 2000;
 /**
- * The most that is deducted (ms). After a failure of the whole cluster a node's first heartbeat counts as this old, and must leave it some
- * seconds for the next one before the others take it for silent.
+ * Maximum backdating. After a cluster-wide outage, a node's first heartbeat is backdated by this much, which
+ * must leave it a few seconds to send the next one before it is considered silent.
  */
 const mostDeducted = 12_000;
 
 /**
- * A node that is heard but no longer hears goes on writing heartbeats, each of which would give the others another reason to wait, while its
- * own guard has no answer and kills its guests. So what is sent without an answer to those before counts as earlier, for both sides alike:
- * no observer ever counts from an earlier moment than the guard does. `unanswered`: milliseconds since the last answered one was sent.
+ * Returns the time in ms by which to backdate a heartbeat. `unanswered` is the time in ms since the last
+ * acknowledged heartbeat was sent.
+ *
+ * A node that can send but not receive keeps writing heartbeats while its guard, which sees no responses,
+ * kills its guests. Each of these heartbeats would postpone fencing, so they are backdated. The guard and
+ * observers apply the same amount, so no observer ever counts from an earlier time than the guard.
  */
 export const deduction = (unanswered: number): number =>
   Math.round(Math.min(Math.max(unanswered - free, 0), mostDeducted));
 
 /** Value of `fence/NODE`. */
 export interface Fence {
-  /** The node that measured the silence; the node itself when it has left in order. */
+  /** The node that detected the silence, or the fenced node itself after a clean shutdown. */
   readonly by: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
@@ -65,13 +71,16 @@ export interface Fence {
 
 export const limits: Beat = { deadline: 9, watchdog: 5 };
 
-/** Seconds for rounded timers of a watchdog, and for clocks that run at different rates. */
+/** Safety margin for watchdog timer rounding and clock drift. */
 const margin = 2;
 
-/** Milliseconds of silence after which none of the node's HA guests can run any more. */
+/** Returns the silence in ms after which none of the node's HA guests can still be running. */
 export const silenceLimit = ({ deadline, watchdog }: Beat): number => (deadline + watchdog + margin) * 1000;
 
-/** Compares: the key is as it was, with 0 not there. */
+/**
+ * Builds a comparison that passes if the key is still at `revision`. Revision 0 means that the key must not
+ * exist.
+ */
 export const unchanged = (key: string, revision: number): Compare =>
   revision === 0
     ? { key: encode(key), target: 'CREATE', result: 'EQUAL', create_revision: '0' }
@@ -85,7 +94,7 @@ export const read = (key: string): { readonly request_range: Range } => ({
   request_range: { key: encode(key) },
 });
 
-/** All keys that start with `prefix`. */
+/** Builds a read of all keys that start with `prefix`. */
 export const readAll = (prefix: string): { readonly request_range: Range } => ({
   request_range: keysUnder(prefix),
 });

@@ -1,7 +1,7 @@
 /**
- * What this process sees of the heartbeats of all nodes, and for how long each has been silent by its own clock. Late
- * news makes a silence look shorter, never longer. Code that acts on a silence compares the revision of the last
- * heartbeat in the same transaction, so that a heartbeat that was not seen here makes it fail.
+ * Tracks the heartbeats of all nodes and measures each node's silence on this process's own clock. A delayed
+ * update can only make a silence look shorter, never longer. Code that acts on a silence must compare the
+ * last heartbeat's revision in the same transaction, so that it fails if a heartbeat was missed.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
@@ -19,7 +19,7 @@ import { type Beat, type Fence, haPrefix, sightPrefixes, silenceLimit, vmidsOf }
 
 export interface SeenBeat {
   readonly revision: number;
-  /** From when on its silence counts: milliseconds on this process's monotonic clock. */
+  /** Start of the node's silence, in ms on this process's monotonic clock. */
   readonly at: number;
   readonly beat: Beat;
 }
@@ -28,14 +28,17 @@ export interface SeenFence extends Fence {
   readonly revision: number;
 }
 
-/** One of the nodes writes each second, so that a watch without news has lost its member of etcd (ms). */
+/** Some node writes every second, so a watch that is idle for this long has lost its etcd member. */
 const quietFor = 3000;
 const retryDelay = 200;
-/** Heartbeats of a node whose arrival is remembered. */
+/** Number of heartbeat arrival times kept per node. */
 const remembered = 10;
-/** What an election can delay (ms): a clock that stood still, as that of a paused machine, must not make it more. */
+/**
+ * Maximum delay that an election can cause. The cap keeps a stopped clock, as on a paused machine, from
+ * implying a longer delay.
+ */
 const longestDelay = 4000;
-/** Of the clock by which nodes tell when they have sent something (ms). */
+/** Allowance for the resolution of the clock that nodes use for send times. */
 const rounding = 50;
 
 export class HeartbeatSight {
@@ -49,7 +52,7 @@ export class HeartbeatSight {
   #manager: { readonly node: string; readonly revision: number; readonly at: number } | undefined;
   #lastNews = 0;
 
-  /** `onChange`: a node was fenced, or is no longer. */
+  /** `onChange` is called when a node is fenced or unfenced. */
   constructor(onChange: () => void = () => {}, clock: () => number = () => performance.now()) {
     this.#onChange = onChange;
     this.#clock = clock;
@@ -59,35 +62,40 @@ export class HeartbeatSight {
     return this.#beats;
   }
 
-  /** Nodes on which no guarded guest runs. */
+  /** The fenced nodes, on which no guarded guest is running. */
   get fences(): ReadonlyMap<string, SeenFence> {
     return this.#fences;
   }
 
-  /** Guests that the guard of a node has known as HA guests. */
+  /** Returns the VMIDs that a node's guard has registered as HA guests. */
   guarded(node: string): ReadonlySet<number> {
     return this.#guarded.get(node) ?? new Set();
   }
 
-  /** The holder of the manager's lock, and when that was last renewed. */
+  /** The holder of the manager lock and the time of its last renewal. */
   get manager(): { readonly node: string; readonly revision: number; readonly at: number } | undefined {
     return this.#manager;
   }
 
-  /** Milliseconds since the last heartbeat was seen; undefined for a node that writes none. */
+  /** Returns the ms since the node's last heartbeat, or undefined if it sends none. */
   silence(node: string): number | undefined {
     const seen = this.#beats.get(node);
     return seen && this.#clock() - seen.at;
   }
 
-  /** Nodes that have been silent for so long that none of their HA guests can run. */
+  /**
+   * Returns the unfenced nodes that have been silent for so long that none of their HA guests can still be
+   * running.
+   */
   silent(): { readonly node: string; readonly revision: number }[] {
     return [...this.#beats]
       .filter(([node, { at, beat }]) => !this.#fences.has(node) && this.#clock() - at >= silenceLimit(beat))
       .map(([node, { revision }]) => ({ node, revision }));
   }
 
-  /** Takes one key as etcd has it. Whatever differs from what was seen counts as news of this moment. */
+  /**
+   * Records one key from etcd. A revision that has not been seen before is treated as having just arrived.
+   */
   see({ key, value, mod_revision }: KeyValue): void {
     const name = decode(key);
     const revision = toNumber(mod_revision);
@@ -113,8 +121,10 @@ export class HeartbeatSight {
   }
 
   /**
-   * The latest moment at which a heartbeat can have been sent that is seen now. After an election etcd still carries out what its former
-   * leader was told seconds ago. The heartbeat says how long after an earlier one it was sent, and that was seen here no sooner than it was sent.
+   * Returns the latest time at which a heartbeat that arrives now can have been sent. After an election, etcd
+   * may still apply requests that the old leader received seconds ago. Each heartbeat states how long after
+   * an earlier one it was sent, and the earlier one cannot have arrived here before it was sent. Together
+   * these give an upper bound.
    */
   #latestSending(node: string, now: number, { last }: Beat): number {
     const before = last && this.#seen.get(node)?.find(({ revision }) => revision === last.revision);
@@ -122,7 +132,7 @@ export class HeartbeatSight {
     return Math.max(now - longestDelay, Math.min(now, before.at + last.ago + rounding));
   }
 
-  /** A key is gone. */
+  /** Records the deletion of a key. */
   forget(key: string): void {
     const name = decode(key);
     const node = name.slice(name.lastIndexOf('/') + 1);
@@ -133,7 +143,7 @@ export class HeartbeatSight {
     } else if (name === `${haPrefix}manager`) this.#manager = undefined;
   }
 
-  /** Takes all keys that there are, or all that start with `prefix`. */
+  /** Records a full listing of the keys under `prefix` and drops the keys that are no longer in it. */
   seeAll(found: readonly KeyValue[], prefix: string = haPrefix): void {
     const present = new Set(found.map(({ key }) => decode(key)));
     const known = [
@@ -147,15 +157,15 @@ export class HeartbeatSight {
   }
 
   /**
-   * Takes the answers to `sightPrefixes` that a transaction has brought: a watch is silent for seconds when its member of etcd stands
-   * still, and what it has missed would count as news of a later moment.
+   * Records the results of the `livenessPrefixes` reads in a transaction. A watch stalls for seconds when its
+   * etcd member hangs, and the delayed heartbeats would otherwise be dated too late.
    */
   seeAnswers(answers: TransactionResponse['responses'] = []): void {
     const ranges = answers.flatMap(({ response_range }) => response_range ?? []);
     for (const [index, prefix] of sightPrefixes.entries()) this.seeAll(ranges[index]?.kvs ?? [], prefix);
   }
 
-  /** Follows etcd until `close`. `client` is asked for anew after each interruption. */
+  /** Follows etcd until `close` is called. Calls `client` again after each interruption. */
   async follow(client: () => EtcdClient | undefined): Promise<void> {
     while (!this.#end.signal.aborted) {
       const present = client();

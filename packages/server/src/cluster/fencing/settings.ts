@@ -1,15 +1,18 @@
-/** What the daemon tells the heartbeat process, in a file: the one goes on when the other does not run. */
+/**
+ * Settings that the daemon passes to the heartbeat process. They are stored in a file because heartbeats must
+ * continue while the daemon is down.
+ */
 import { join } from 'node:path';
 import type { DataPaths } from '../../host/paths.ts';
 import type { Beat } from './keys.ts';
 
 export interface HeartbeatSettings {
   readonly node: string;
-  /** Members of etcd, the nearest first. */
+  /** etcd endpoints, nearest first. */
   readonly endpoints: readonly string[];
-  /** Another text when certificates have changed. */
+  /** A string that changes whenever the certificates change. */
   readonly connection: string;
-  /** As the guard was started with. */
+  /** The timeouts that the guard was started with. */
   readonly beat: Beat;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Certificates between the nodes of a cluster. Each node has an authority of its own, which certifies that node alone, and
- * whose key never leaves it. Everybody trusts the authorities of the present members (trust.ts): removing a node ends its
- * access, whatever it has kept.
+ * Certificates for TLS between cluster nodes. Each node has its own CA, which signs only that node's
+ * certificate and whose key never leaves the node. Nodes trust the CAs of the current members (trust.ts), so
+ * removing a node revokes its access even if it keeps its keys.
  */
 import { createHash, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -16,19 +16,19 @@ import { run } from '../../host/process/exec.ts';
 
 const authorityDays = 7300;
 const nodeDays = 3650;
-/** A certificate is replaced when it ends within this time (ms). */
+/** A certificate is renewed if it expires within this time. */
 const renewBefore = 365 * 24 * 3600 * 1000;
 const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
 export interface ClusterFiles {
-  /** The authorities that this node trusts. */
+  /** Bundle of the CA certificates that this node trusts. */
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
-  /** The node's own authority. */
+  /** This node's own CA certificate. */
   readonly authority: string;
   readonly authorityKey: string;
-  /** A certificate that the others do not trust yet. */
+  /** A new node certificate that the other nodes do not trust yet. */
   readonly next: string;
 }
 
@@ -44,14 +44,14 @@ export function clusterFiles(paths: DataPaths): ClusterFiles {
   };
 }
 
-/** What this node shows to etcd; undefined outside a cluster. */
+/** Returns this node's TLS credentials for etcd, or undefined if it is not in a cluster. */
 export function clusterTls(paths: DataPaths): EtcdTls | undefined {
   const files = clusterFiles(paths);
   if (!existsSync(files.cert)) return undefined;
   return { ca: readFileSync(files.ca), cert: readFileSync(files.cert), key: readFileSync(files.key) };
 }
 
-/** How the others know this node: PEM texts. */
+/** The CA certificate and public key that identify this node to the others, in PEM format. */
 export interface Identity {
   readonly authority: string;
   readonly publicKey: string;
@@ -66,11 +66,11 @@ export function readIdentity(paths: DataPaths): Identity {
   };
 }
 
-/** SHA-256 of an authority, in hexadecimal digits. */
+/** Returns the hex SHA-256 digest of a CA certificate. */
 export const authorityDigest = (authority: string): string =>
   createHash('sha256').update(new X509Certificate(authority).raw).digest('hex');
 
-/** A new authority, key and certificate of this node, which trusts only itself so far. */
+/** Creates a new CA, key and certificate for this node. The node initially trusts only its own CA. */
 export async function makeIdentity(
   paths: DataPaths,
   node: string,
@@ -97,7 +97,7 @@ async function makeAuthority(paths: DataPaths, node: string): Promise<void> {
   await inWorkFolder(paths, async (at) => {
     await run('openssl', [
       ...['req', '-x509', ...newKey, '-days', String(authorityDays)],
-      // Different names, since an authority is looked up by its name among all that are trusted.
+      // The timestamp makes the subject unique, because trusted CAs are looked up by subject name.
       ...['-subj', `/O=Ryokan/CN=${node.slice(0, 40)} authority ${Date.now()}`],
       ...['-addext', 'basicConstraints=critical,CA:TRUE,pathlen:0'],
       ...['-addext', 'keyUsage=critical,keyCertSign,cRLSign', '-keyout', at('key'), '-out', at('cert')],
@@ -108,7 +108,8 @@ async function makeAuthority(paths: DataPaths, node: string): Promise<void> {
 }
 
 /**
- * Every address from which this machine may send: etcd refuses a peer whose source address is not in its certificate.
+ * Returns all possible source addresses of this host. etcd rejects a peer whose source address is not in its
+ * certificate.
  */
 export function ownAddresses(): string[] {
   return Object.values(networkInterfaces())
@@ -117,15 +118,15 @@ export function ownAddresses(): string[] {
     .filter((address) => !address.startsWith('fe80:'));
 }
 
-/** Whether this machine has an address now. A name counts as one that it has. */
+/** Returns whether the address currently belongs to this host. Always true for a host name. */
 export function isOwnAddress(address: string): boolean {
   const isNumeric = isIpv4(address) || isIpv6(address);
   return !isNumeric || address.startsWith('127.') || ownAddresses().includes(address);
 }
 
 /**
- * Renews the certificate when it expires soon or lacks an address that the node has now. Its key stays, and so does the
- * authority, so that nobody else has to know. A node of a cluster from before nodes had authorities gets one.
+ * Renews the certificate if it expires soon or lacks one of the node's addresses. The key and CA stay the
+ * same, so other nodes are unaffected. Also creates a CA for a node whose cluster predates per-node CAs.
  */
 export async function refreshCertificate(
   paths: DataPaths,
@@ -144,7 +145,10 @@ export async function refreshCertificate(
     await certify(paths, node, addresses, files.cert);
 }
 
-/** Certifies the node's key for its name and addresses; for servers and clients, since etcd's gateway shows it to etcd itself. */
+/**
+ * Issues a certificate for the node's key, name and addresses. It is valid for both server and client
+ * authentication because etcd's gateway presents it to etcd as a client.
+ */
 export async function certify(
   paths: DataPaths,
   node: string,
@@ -170,7 +174,7 @@ export async function certify(
   });
 }
 
-/** Writes which authorities this node trusts; true when they are others than before. */
+/** Writes the bundle of trusted CAs. Returns true if it changed. */
 export async function storeTrusted(paths: DataPaths, authorities: string): Promise<boolean> {
   const { ca } = clusterFiles(paths);
   if (readTextIfPresent(ca) === authorities) return false;
@@ -181,7 +185,10 @@ export async function storeTrusted(paths: DataPaths, authorities: string): Promi
 export const removeIdentity = (paths: DataPaths): Promise<void> =>
   rm(join(paths.pki, 'cluster'), { recursive: true, force: true });
 
-/** `at` gives paths in a new folder that only root can read and that is gone afterwards. */
+/**
+ * Runs `work` with a root-only temporary directory and deletes the directory afterward. `at` returns a path
+ * inside it.
+ */
 async function inWorkFolder<Result>(
   paths: DataPaths,
   work: (at: (name: string) => string) => Promise<Result>,

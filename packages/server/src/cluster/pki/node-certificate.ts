@@ -1,6 +1,6 @@
 /**
- * The node's certificate: an own authority (for nodes to trust each other later) and a server certificate for the
- * names and addresses of this machine, made on the first start by openssl. Keys are readable by root only.
+ * Creates the node's TLS certificates with openssl on first start: a private CA, which later lets nodes trust
+ * each other, and a server certificate for this host's names and addresses. Keys are readable only by root.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { ensureDir } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 
 export interface NodeCertificate {
-  /** PEM: the node's certificate, then the authority's. */
+  /** PEM chain of the node's certificate followed by the CA certificate. */
   readonly cert: string;
   readonly key: string;
   /** SHA-256 fingerprint, `AA:BB:…`. */
@@ -19,9 +19,9 @@ export interface NodeCertificate {
 }
 
 const caDays = 3650;
-/** Browsers refuse server certificates that are valid for longer (CA/Browser Forum baseline requirements). */
+/** Browsers reject server certificates with a longer lifetime (CA/Browser Forum Baseline Requirements). */
 const serverDays = 397;
-/** A certificate is replaced when it ends within this time (ms). */
+/** A certificate is renewed if it expires within this time. */
 const renewBefore = 30 * 24 * 3600 * 1000;
 
 export async function loadCertificate(folder: string, node: string): Promise<NodeCertificate> {
@@ -43,12 +43,12 @@ export async function loadCertificate(folder: string, node: string): Promise<Nod
   };
 }
 
-/** The certificate that the node's API shows, as `loadCertificate` has made it. */
+/** Returns the fingerprint of the API certificate that `loadCertificate` created. */
 export function readNodeCertificate(folder: string): { readonly fingerprint: string } {
   return { fingerprint: new X509Certificate(readFileSync(join(folder, 'node.pem'))).fingerprint256 };
 }
 
-/** What the node shows when it calls another one. */
+/** Returns the client certificate and key for calls to other nodes. */
 export function readNodeIdentity(folder: string): { readonly cert: string; readonly key: string } {
   const read = (name: string) => readFileSync(join(folder, name), 'utf8');
   return { cert: read('node.pem'), key: read('node.key') };
@@ -61,7 +61,10 @@ interface Files {
   readonly key: string;
 }
 
-/** False also for files that a power cut left half written or from different runs: they are made anew. */
+/**
+ * Returns whether the certificate matches the key. Files that a power loss left incomplete or mismatched also
+ * yield false, so they are recreated.
+ */
 function isPair(cert: string, key: string): boolean {
   try {
     return new X509Certificate(readFileSync(cert)).checkPrivateKey(createPrivateKey(readFileSync(key)));
@@ -106,7 +109,10 @@ async function makeServer(folder: string, files: Files, node: string): Promise<v
   });
 }
 
-/** `at` gives paths in a new folder beside the files, which is gone afterwards. */
+/**
+ * Runs `work` with a temporary directory inside `folder` and deletes it afterward. `at` returns a path in
+ * that directory.
+ */
 async function inWorkFolder(
   folder: string,
   work: (at: (name: string) => string) => Promise<void>,
@@ -119,7 +125,10 @@ async function inWorkFolder(
   }
 }
 
-/** Every name and address by which a browser may reach this machine now. */
+/**
+ * Returns subjectAltName entries for all names and addresses at which a browser can currently reach this
+ * host.
+ */
 function names(node: string): string[] {
   const addresses = Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])

@@ -93,7 +93,7 @@ describe('who trusts whom', () => {
     await first.end();
     expect(await second.take()).toBe(true);
     expect(second.isMine).toBe(true);
-    // It was removed, so its turn holds up nobody.
+    // The holder was removed from the cluster, so its lock is ignored.
     expect(await first.take()).toBe(true);
   });
 

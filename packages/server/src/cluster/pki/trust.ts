@@ -1,22 +1,22 @@
 /**
- * The authorities that the members of a cluster trust: those of all present members, as cluster.json has them. etcd
- * reads them only when it starts, so each of its members starts anew after a change, one at a time; who has done so
- * says it in `cluster-trust/<name>`.
+ * Tracks the CAs that cluster members trust, which are those of all current members in cluster.json. etcd
+ * reads them only at startup, so after a change its members restart one at a time. Each member then reports
+ * its trusted set in `cluster-trust/<name>`.
  */
 import { createHash } from 'node:crypto';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
 import { allMembers, type Members, readMembers } from '../members-document.ts';
 
-/** Of clusters that were created before each node had an authority of its own. Gone as soon as all have one. */
+/** Shared CA of clusters that predate per-node CAs. It is deleted once every node has its own. */
 export const sharedAuthorityPath = 'cluster-ca.pem';
 export const sharedAuthorityKeyPath = 'priv/cluster-ca.key';
 
 const trustPath = (node: string): string => `cluster-trust/${node}`;
 const turnPath = 'cluster-turn';
-/** Milliseconds after which a member that has not come back loses its turn. */
+/** Time after which the restart lock of a member that has not come back expires. */
 const longestTurn = 45_000;
 
-/** PEM texts, in an order that does not depend on who asks. */
+/** Returns the trusted CAs as a PEM bundle, sorted so that every node gets the same result. */
 export function trustedAuthorities(store: Pick<ConfigStore, 'get'>, members: Members): string {
   const own = [...allMembers(members).values()].flatMap(({ authority }) => authority ?? []);
   const shared = store.get(sharedAuthorityPath)?.text;
@@ -26,7 +26,10 @@ export function trustedAuthorities(store: Pick<ConfigStore, 'get'>, members: Mem
 export const trustDigest = (authorities: string): string =>
   createHash('sha256').update(authorities).digest('base64url').slice(0, 16);
 
-/** Members that may still trust others than the present ones: they are off, or about to start anew. */
+/**
+ * Returns the members that have not reported the current set of CAs, because they are offline or have not
+ * restarted yet.
+ */
 export function notUpToDate(store: Pick<ConfigStore, 'get'>, members: Members): string[] {
   const digest = trustDigest(trustedAuthorities(store, members));
   return [...allMembers(members).keys()].filter(
@@ -34,15 +37,15 @@ export function notUpToDate(store: Pick<ConfigStore, 'get'>, members: Members): 
   );
 }
 
-/** Whether a member has ever come: a join can be interrupted before. */
+/** Returns whether the member has ever reported. If not, its join was interrupted or is still in progress. */
 export const hasReported = (store: Pick<ConfigStore, 'get'>, name: string): boolean =>
   store.get(trustPath(name)) !== undefined;
 
-/** Whether a member still shows a certificate of the shared authority. */
+/** Returns whether any member still uses a certificate from the shared CA. */
 export const usesShared = (store: ConfigStore): boolean =>
   store.list(trustPath('')).some(({ text }) => text.endsWith(' shared'));
 
-/** Says which authorities this member trusts, and whether it still shows a certificate of the shared one. */
+/** Publishes which CAs this member trusts and whether it still uses a certificate from the shared CA. */
 export async function reportTrust(
   store: ConfigStore,
   node: string,
@@ -57,8 +60,9 @@ export async function reportTrust(
 export const forgetTrust = (node: string) => ({ path: trustPath(node), text: null });
 
 /**
- * Only one member of etcd at a time may be away for a moment, and none while one is removed: of two, the other has to learn of it before it
- * starts anew, or it waits for ever for the vote of the one that has gone.
+ * Lock that lets only one etcd member restart at a time, and none while a member is being removed. In a
+ * two-member cluster, the survivor must apply the removal before it restarts. It would otherwise wait forever
+ * for the removed member's vote.
  */
 export class RestartTurn {
   private seen: { readonly revision: number; readonly since: number } | undefined;
@@ -72,7 +76,7 @@ export class RestartTurn {
     return this.store.get(turnPath)?.text === this.node;
   }
 
-  /** False: another member is starting anew, or being removed. */
+  /** Tries to acquire the lock. Returns false if another member is restarting or being removed. */
   async take(): Promise<boolean> {
     const doc = this.store.get(turnPath);
     if (doc && doc.text !== this.node && !this.hasLeft(doc.text) && !this.isOver(doc.revision)) return false;
@@ -102,7 +106,7 @@ export class RestartTurn {
     return member === undefined || member.leaving !== undefined;
   }
 
-  /** By this node's own clock, from when it has first seen this turn. */
+  /** Expiry is measured on this node's own clock, from when it first saw this revision of the lock. */
   private isOver(revision: number): boolean {
     const now = performance.now();
     if (this.seen?.revision !== revision) this.seen = { revision, since: now };

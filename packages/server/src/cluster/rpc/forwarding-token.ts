@@ -1,7 +1,8 @@
 /**
- * Passes: how one node of a cluster tells another on whose behalf it calls. The receiving node identifies the caller; the
- * target checks the signature with the key that cluster.json has for that node, and then the caller's rights itself. A
- * node that was removed from the cluster can sign for nobody from that moment on.
+ * Forwarding tokens tell another cluster node on whose behalf a request is made. The forwarding node
+ * authenticates the caller and signs the token. The target verifies the signature with that node's key from
+ * cluster.json, then checks the caller's permissions itself. A node's tokens become invalid as soon as it is
+ * removed from the cluster.
  */
 import {
   createHash,
@@ -21,16 +22,16 @@ import { hasFeature } from '../features.ts';
 import { readMembers } from '../members-document.ts';
 import { clusterFiles } from '../pki/cluster-certificates.ts';
 
-/** Milliseconds for which a pass is good; nodes' clocks may differ by as much. */
+/** Token lifetime, which is also the maximum tolerated clock skew between nodes. */
 const validFor = 30_000;
-/** The longest upload (ms): its pass is shown again when the file is complete. */
+/** Maximum duration of an upload. Its token is presented again when the file is complete. */
 const uploadFor = 24 * 3600_000;
 
-/** On whose behalf a node calls another. */
+/** The caller on whose behalf a request is forwarded. */
 export interface PassHolder {
-  /** `user@realm` or `user@realm!token`; empty for a call that needs no login. */
+  /** `user@realm` or `user@realm!token`. Empty for requests that need no authentication. */
   readonly user: string;
-  /** Of the user's ticket. */
+  /** Session ID from the user's ticket. */
   readonly session?: string | undefined;
   /** Address of the client. */
   readonly remote: string;
@@ -49,15 +50,15 @@ export interface ShownPass {
   readonly pass: string;
   readonly method: string;
   readonly url: string;
-  /** SHA-256 of the certificate that the calling gateway has shown. */
+  /** SHA-256 fingerprint of the client certificate that the calling gateway presented. */
   readonly certificate: string | undefined;
   readonly upload: 'begin' | 'commit' | undefined;
 }
 
 export class Passes {
-  /** Nonces seen, with the time at which they no longer matter. */
+  /** Used nonces, mapped to the time after which they can be forgotten. */
   private readonly used = new Map<string, number>();
-  /** Nonces of uploads that have begun, with the time until which they may end. */
+  /** Nonces of uploads in progress, mapped to their completion deadline. */
   private readonly uploads = new Map<string, number>();
   private readonly keys = new ParsedKeys();
 
@@ -67,7 +68,7 @@ export class Passes {
     private readonly node: string,
   ) {}
 
-  /** For one call to `target`. */
+  /** Issues a token for a single request to `target`. */
   issue(target: string, holder: PassHolder, method: string, url: string): string {
     const nonce = randomBytes(12).toString('base64url');
     const claim: Claim = {
@@ -86,7 +87,10 @@ export class Passes {
     return `${text}.${sign('sha256', Buffer.from(text), key).toString('base64url')}`;
   }
 
-  /** On whose behalf the call comes. Throws 'unauthenticated' for a pass that is not good for just this call. */
+  /**
+   * Verifies a token and returns the caller. Throws 'unauthenticated' unless the token is valid for exactly
+   * this request.
+   */
   accept(shown: ShownPass): PassHolder {
     const [text = '', signature = ''] = shown.pass.split('.');
     const claim = readClaim(text);
@@ -100,7 +104,7 @@ export class Passes {
         this.keys.get(caller.publicKey, createPublicKey),
         Buffer.from(signature, 'base64url'),
       ) &&
-      // Older nodes show none.
+      // Older nodes do not present a client certificate.
       (shown.certificate ?? (hasFeature(caller, 'news') ? '' : caller.fingerprint)).toUpperCase() ===
         caller.fingerprint.toUpperCase() &&
       claim.target === this.node &&
@@ -115,12 +119,12 @@ export class Passes {
     return { user: claim.user, session: claim.session, remote: claim.remote };
   }
 
-  /** False for a pass that is too old or was used before. */
+  /** Consumes the nonce. Returns false if the token has expired or was already used. */
   private useUp({ nonce, time }: Claim, upload: ShownPass['upload']): boolean {
     const now = Date.now();
     for (const list of [this.used, this.uploads])
       for (const [old, until] of list) {
-        // They stand in the order of their time.
+        // Entries are ordered by expiry time.
         if (until >= now) break;
         list.delete(old);
       }
@@ -132,14 +136,14 @@ export class Passes {
   }
 }
 
-/** Reading a key takes longer than using it. */
+/** Cache of parsed keys. Parsing a key takes longer than using it. */
 class ParsedKeys {
   private readonly parsed = new Map<string, KeyObject>();
 
   get(pem: string, parse: (pem: string) => KeyObject): KeyObject {
     const known = this.parsed.get(pem);
     if (known) return known;
-    // Nodes change their keys when they join.
+    // Bound the cache, because a node gets a new key each time it joins.
     if (this.parsed.size >= 64) this.parsed.clear();
     const key = parse(pem);
     this.parsed.set(pem, key);
@@ -147,7 +151,7 @@ class ParsedKeys {
   }
 }
 
-/** A pass travels in a header line: a long URL stands there by its digest. */
+/** Replaces a long URL with its digest, because the token must fit in an HTTP header. */
 const named = (url: string): string =>
   url.length > 1000 ? createHash('sha256').update(url).digest('hex') : url;
 

@@ -1,4 +1,4 @@
-/** Calls of a node's tasks to its own daemon, as root@pam: only the daemon starts tasks. */
+/** Lets tasks call the local daemon as root@pam. This is needed because only the daemon can start tasks. */
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { NodeCall } from './node-calls.ts';
 
-/** Rejects with 'failed' and the daemon's own words when it refuses. */
+/** Rejects with 'failed' and the daemon's error message if the daemon rejects the call. */
 export async function callOwnNode<T>(
   { paths }: { readonly paths: Pick<DataPaths, 'daemonSocket'> },
   { method, path, params }: NodeCall,

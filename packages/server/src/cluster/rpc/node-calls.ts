@@ -1,4 +1,4 @@
-/** Calls of this node's own tasks to the API of another node of the cluster, as root@pam. */
+/** Lets this node's tasks call the API of another cluster node as root@pam. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -22,19 +22,24 @@ interface CallServices {
 
 export interface NodeCall {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
-  /** Below `/api2/json`. */
+  /** Path relative to `/api2/json`. */
   readonly path: string;
-  /** Sent right after a GET, whose connection it takes: the other node has not closed that yet. */
+  /**
+   * Set if the call directly follows a GET. It can then reuse that connection, which the other node has not
+   * closed yet.
+   */
   readonly isNext?: boolean;
-  /** Of the body. */
+  /** Parameters for the request body. */
   readonly params?: Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 }
 
 const caller = { user: 'root@pam', remote: '' };
-/** Milliseconds for an answer. */
 const timeout = 30_000;
 
-/** By fingerprint of the other node. A task asks a node many times how far it is; a handshake each time takes longer than the answer. */
+/**
+ * Keep-alive agents, keyed by the other node's fingerprint. Tasks poll other nodes frequently, and a TLS
+ * handshake takes longer than the request itself.
+ */
 const agents = new Map<string, { readonly key: string; readonly agent: NodeAgent }>();
 
 function agentFor(node: NodeAddress, identity: NodeIdentity): NodeAgent {
@@ -48,7 +53,10 @@ function agentFor(node: NodeAddress, identity: NodeIdentity): NodeAgent {
   return agent;
 }
 
-/** Rejects with 'unavailable' when the node does not answer, with 'failed' and its own words when it refuses. */
+/**
+ * Rejects with 'unavailable' if the node does not respond, or with 'failed' and the node's error message if
+ * it rejects the call.
+ */
 export async function callNode<T>(
   { store, paths, settings }: CallServices,
   node: string,
@@ -69,7 +77,7 @@ export async function callNode<T>(
     body: params && Buffer.from(JSON.stringify(params)),
     timeout,
     identity,
-    // Only what may reach the other node twice.
+    // A request on a reused connection may be retried, so reuse connections only where that is safe.
     ...(method === 'GET' || isNext ? { agent: agentFor(member, identity) } : {}),
     ...(signal ? { signal } : {}),
   });

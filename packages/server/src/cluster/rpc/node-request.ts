@@ -1,4 +1,4 @@
-/** One call to the API of another node, whose answer fits into memory. */
+/** Sends a single API request to another node and buffers the response in memory. */
 import type { IncomingMessage } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -18,22 +18,24 @@ export interface NodeAnswer {
 
 export interface NodeRequest {
   readonly method: string;
-  /** As on the wire: path and query. */
+  /** Encoded path and query string. */
   readonly url: string;
   readonly headers?: RequestOptions['headers'];
   readonly body?: Buffer | undefined;
-  /** Milliseconds until the answer must be there. */
+  /** Response timeout in ms. */
   readonly timeout: number;
   readonly signal?: AbortSignal;
   readonly identity?: NodeIdentity | undefined;
-  /** Has connections from earlier calls; default: a new connection. */
+  /** Agent with reusable connections. By default, a new connection is opened. */
   readonly agent?: NodeAgent | undefined;
 }
 
-/** Milliseconds until a connection must stand. */
 export const connectTimeout = 5000;
 
-/** Rejects with RyokanError 'unavailable' when the node does not answer in time or is another one. */
+/**
+ * Rejects with RyokanError 'unavailable' if the node does not respond in time or its fingerprint does not
+ * match.
+ */
 export function askNode(node: NodeAddress, options: NodeRequest): Promise<NodeAnswer> {
   return new Promise((resolve, reject) => {
     const { method, url, headers = {}, body, timeout, signal, identity } = options;
@@ -49,7 +51,7 @@ export function askNode(node: NodeAddress, options: NodeRequest): Promise<NodeAn
     });
     const fail = (cause: unknown) => {
       clearTimeout(timer);
-      // The other node has closed a connection that nobody used: it has not seen the call.
+      // The other node closed the idle connection before it saw the request, so retry on a new connection.
       if (sent.reusedSocket && (cause as NodeJS.ErrnoException).code === 'ECONNRESET')
         return resolve(askNode(node, { ...options, agent: undefined }));
       reject(unreachable(node, cause));

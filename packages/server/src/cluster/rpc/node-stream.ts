@@ -1,25 +1,25 @@
-/** An event stream of another node (text/event-stream), read message by message. */
+/** Reads server-sent events (text/event-stream) from another node. */
 import { request } from 'node:https';
 import { type NodeAddress, NodeAgent, type NodeIdentity } from '../../host/net/peer-https-agent.ts';
 import { connectTimeout } from './node-request.ts';
 
 export interface NodeStreamRequest {
-  /** As on the wire: path and query. */
+  /** Encoded path and query string. */
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly identity: NodeIdentity;
   readonly signal: AbortSignal;
-  /** Milliseconds without a byte after which the stream counts as lost. */
+  /** Idle timeout in ms. The stream is considered lost if no data arrives for this long. */
   readonly silence: number;
 }
 
-/** `type` is empty for messages without one. */
+/** `type` is empty if the message has no event type. */
 export type OnMessage = (type: string, data: string) => void;
 
-/** Longest message in characters: more is not one of ours. */
+/** Maximum message length in characters. Ryokan never sends longer messages. */
 const longest = 256 * 1024 * 1024;
 
-/** Never resolves: rejects when the stream ends, for whatever reason, and when `signal` aborts. */
+/** Never resolves. Rejects when the stream ends for any reason or when `signal` aborts. */
 export function readNodeStream(
   node: NodeAddress,
   { url, headers, identity, signal, silence }: NodeStreamRequest,
@@ -64,13 +64,13 @@ export function readNodeStream(
   });
 }
 
-/** Takes a stream apart as it arrives; a message may come in any number of pieces. */
+/** Returns an incremental parser for the stream. A message may span any number of chunks. */
 export function messageReader(onMessage: OnMessage): (chunk: string) => void {
-  // Joined when the end is there: a long message has thousands of pieces.
+  // Collect the pieces and join them once, because a long message can have thousands of them.
   let pieces: string[] = [];
   let length = 0;
   return (chunk) => {
-    // The mark between two messages may itself be cut.
+    // The separator between messages may itself be split across chunks.
     const last = pieces.at(-1);
     const text = last?.endsWith('\n') ? `${pieces.pop()}${chunk}` : chunk;
     const messages = text.split('\n\n');

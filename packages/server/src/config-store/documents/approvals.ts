@@ -1,34 +1,41 @@
 /**
- * What root@pam has approved beyond the general rules (document `priv/approvals.json`): folders of the node outside the
- * roots that storages and guests may use, and hook scripts with the digest of their text. Uses that existed before there
- * was such a document are recorded once with `review`, see guests/legacy-approvals.ts.
+ * `priv/approvals.json` lists the exceptions that root@pam has approved: host directories outside the allowed
+ * roots for storages and guests, and hook scripts with their content digest. Uses that predate this document
+ * are recorded once with the `review` flag (see guests/legacy-approvals.ts).
  */
 import { type ConfigStore, update } from '../store.ts';
 
 export const approvalsPath = 'priv/approvals.json';
 
 export interface FolderApproval {
-  /** It was in use before approvals existed, and nobody has looked at it since. */
+  /** Set if the use predates approvals and has not been reviewed yet. */
   readonly review?: true;
 }
 
 export interface ScriptApproval extends FolderApproval {
-  /** SHA-256 of the text, hex. Absent for a script that could not be read at the upgrade: its next run fills it in. */
+  /**
+   * Hex SHA-256 of the script. Absent if the script was unreadable during the upgrade, in which case its next
+   * run records it.
+   */
   readonly sha256?: string;
 }
 
 export interface Approvals {
-  /** Folders that storages may use, by real path, without links; with all that is below them. */
+  /**
+   * Directories that storages may use, including subdirectories. Keyed by real path, with symlinks resolved.
+   */
   readonly storageFolders: Readonly<Record<string, FolderApproval>>;
-  /** Folders that directory mappings and mount points may give to guests, the same way. */
+  /**
+   * Directories that directory mappings and mount points may expose to guests. Keyed like `storageFolders`.
+   */
   readonly guestFolders: Readonly<Record<string, FolderApproval>>;
-  /** By volume id. */
+  /** Keyed by volume ID. */
   readonly hookscripts: Readonly<Record<string, ScriptApproval>>;
 }
 
 const none: Approvals = { storageFolders: {}, guestFolders: {}, hookscripts: {} };
 
-/** Undefined until the first start with approvals has recorded what existed. */
+/** Returns undefined until the first start of a version with approvals has recorded the existing uses. */
 export function readApprovals(store: ConfigStore): Approvals | undefined {
   const text = store.get(approvalsPath)?.text;
   return text === undefined ? undefined : { ...none, ...(JSON.parse(text) as Partial<Approvals>) };

@@ -1,4 +1,4 @@
-/** Options of the whole datacenter (API: /cluster/options) and of one node (API: /nodes/{node}/config). */
+/** Reads datacenter options (API: /cluster/options) and node options (API: /nodes/{node}/config). */
 
 import type { ConfigStore } from '../store.ts';
 import { readOptions } from './options-document.ts';
@@ -6,7 +6,7 @@ import { readOptions } from './options-document.ts';
 export const datacenterOptionsPath = 'datacenter.cfg';
 export const nodeOptionsPath = (node: string): string => `nodes/${node}/config`;
 
-/** The text of an option; undefined when it is not set. */
+/** Returns the option's value, or undefined if it is not set. */
 export function datacenterOption(store: Pick<ConfigStore, 'get'>, key: string): string | undefined {
   return readOptions(store, datacenterOptionsPath).options[key]?.trim() || undefined;
 }

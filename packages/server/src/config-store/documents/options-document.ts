@@ -1,4 +1,7 @@
-/** Documents of options, one `key: value` a line: datacenter.cfg and each node's own. Long texts stand URL-encoded. */
+/**
+ * Reads and writes option documents (datacenter.cfg and each node's config), which have one `key: value` per
+ * line. Long text values are URL-encoded.
+ */
 import { createHash } from 'node:crypto';
 import { digestMismatch } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -16,12 +19,12 @@ export function readOptions(
 
 export interface OptionsChange {
   readonly set: Readonly<Record<string, string | number | boolean>>;
-  /** Names, separated by commas. */
+  /** Comma-separated names of the options to delete. */
   readonly delete?: string | undefined;
   readonly digest?: string | undefined;
 }
 
-/** Throws 'conflict' when the document has another digest than the change was made for. */
+/** Throws 'conflict' if `change.digest` does not match the current document. */
 export async function changeOptions(
   store: ConfigStore,
   path: string,

@@ -1,20 +1,21 @@
 /**
- * Documents made of sections, in the text format of Proxmox VE: a head `type: id` (or `id` alone where a document has one
- * kind of section only), then indented lines `key value`. A key may stand several times; keys that nobody knows are kept.
+ * Parses and writes the Proxmox VE section format. Each section has a header `type: id`, or just `id` if the
+ * document has only one kind of section, followed by indented `key value` lines. Keys may repeat, and unknown
+ * keys are preserved.
  */
 import { createHash } from 'node:crypto';
 import { digestMismatch } from '@ryokan/api/errors.ts';
 import { type ConfigStore, update } from '../store.ts';
 
 export interface Section {
-  /** Undefined in documents whose heads have no type. */
+  /** Undefined if the document's headers have no type. */
   readonly type?: string;
   readonly id: string;
-  /** In order of the document. */
+  /** In document order. */
   readonly lines: readonly (readonly [key: string, value: string])[];
 }
 
-/** Reads a document. Lines that are none of a section are left out. */
+/** Parses a document. Lines that do not belong to a section are ignored. */
 export function parseSections(text: string): Section[] {
   const sections: { type?: string; id: string; lines: [string, string][] }[] = [];
   for (const line of text.split('\n')) {
@@ -34,7 +35,7 @@ export function formatSections(sections: readonly Section[]): string {
   return sections
     .map(({ type, id, lines }) => {
       const head = type === undefined ? id : `${type}: ${id}`;
-      // A line break inside a value would begin another line of the document.
+      // Replace line breaks in values, which would otherwise inject new lines into the document.
       const body = lines.map(
         ([key, value]) =>
           `\t${key} ${value
@@ -47,7 +48,7 @@ export function formatSections(sections: readonly Section[]): string {
     .join('\n');
 }
 
-/** The first value of a key. */
+/** Returns the first value of a key. */
 export function sectionValue(section: Section, key: string): string | undefined {
   return section.lines.find(([name]) => name === key)?.[1];
 }
@@ -56,7 +57,9 @@ export function sectionValues(section: Section, key: string): string[] {
   return section.lines.filter(([name]) => name === key).map(([, value]) => value);
 }
 
-/** Replaces all lines of the given keys; undefined removes them, other keys stay as they are. */
+/**
+ * Replaces all lines of the given keys and leaves other keys unchanged. A value of undefined removes the key.
+ */
 export function withValues(
   section: Section,
   values: Readonly<Record<string, readonly string[] | undefined>>,
@@ -68,14 +71,14 @@ export function withValues(
   return { ...section, lines: [...kept, ...added] };
 }
 
-/** SHA-1 of the document: what clients send back as `digest`. */
+/** Returns the document's SHA-1, which clients send back as `digest`. */
 export function sectionsDigest(store: ConfigStore, path: string): string {
   return digestOf(store.get(path)?.text);
 }
 
 export interface SectionEdit {
   readonly author: string;
-  /** Refuse with 'conflict' when the document has another digest. */
+  /** Expected digest. The edit fails with 'conflict' if it does not match. */
   readonly digest?: string | undefined;
 }
 

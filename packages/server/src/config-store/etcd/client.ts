@@ -1,5 +1,6 @@
 /**
- * Requests to etcd over its JSON gateway with Node's own HTTP client (docs/decisions/0002-etcd-over-json-gateway.md).
+ * Client for etcd's JSON gateway, built on Node's HTTP client
+ * (docs/decisions/0002-etcd-over-json-gateway.md).
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -9,14 +10,14 @@ import { msg } from '@ryokan/api/text.ts';
 import { closedError } from '../transaction.ts';
 import { grpcCode, type StreamLine, type WatchRequest, type WatchResponse } from './wire.ts';
 
-/** PEM texts. */
+/** TLS credentials in PEM format. */
 export interface EtcdTls {
   readonly ca?: string | Buffer;
   readonly cert?: string | Buffer;
   readonly key?: string | Buffer;
 }
 
-/** etcd's answer was an error. */
+/** An error response from etcd. */
 export class EtcdError extends Error {
   /** gRPC status code. */
   readonly code: number;
@@ -27,23 +28,25 @@ export class EtcdError extends Error {
   }
 }
 
-/** Milliseconds that one member gets to answer before the next one is asked. */
+/** Minimum time that a member is given to respond before the next member is tried. */
 const shortestAttempt = 1000;
 
-/** Longest answer that is taken: an error page of something that is not etcd should not fill the memory. */
+/** Response size limit, so that a server that is not etcd cannot exhaust memory. */
 const largestAnswer = 256 * 1024 * 1024;
 
 export class EtcdClient {
   readonly #endpoints: readonly URL[];
   readonly #agent: http.Agent | https.Agent;
   readonly #open = new Set<http.ClientRequest>();
-  /** Index of the endpoint that answered last. */
+  /** Index of the endpoint that responded most recently. */
   #preferred = 0;
-  /** Index of the endpoint with the last watch. */
+  /** Index of the endpoint that serves the most recent watch. */
   #watched = 0;
   #closed = false;
 
-  /** `endpoints`: URLs such as `https://10.0.0.1:2379`, all http or all https. */
+  /**
+   * `endpoints` are URLs such as `https://10.0.0.1:2379`. They must all use the same protocol, http or https.
+   */
   constructor(endpoints: readonly string[], tls: EtcdTls = {}) {
     this.#endpoints = endpoints.map(endpointUrl);
     const secure = this.#endpoints[0]?.protocol === 'https:';
@@ -58,9 +61,9 @@ export class EtcdClient {
   }
 
   /**
-   * One request, sent again to other members and after short breaks until it is answered or the time is over; so it
-   * has to be one that may arrive twice. Rejects with EtcdError when etcd refuses it, with RyokanError 'unavailable'
-   * when there was no answer until `deadline` (milliseconds since the epoch).
+   * Sends a request, retrying across members until it gets a response or `deadline` (ms since the epoch)
+   * passes. The request must be idempotent. Rejects with EtcdError if etcd refuses it, or with RyokanError
+   * 'unavailable' if the deadline passes.
    */
   async request<Answer>(path: string, body: object, deadline: number): Promise<Answer> {
     let reason = 'no time left';
@@ -78,15 +81,15 @@ export class EtcdClient {
         reason = messageOf(error);
         if (this.#preferred === index) this.#preferred = (index + 1) % this.#endpoints.length;
       }
-      // Once around the members at once; then they need time to elect a leader, or to start.
+      // Try each member without delay, then pause to give them time to start or elect a leader.
       if ((attempt + 1) % this.#endpoints.length === 0)
         await sleep(Math.min(100, Math.max(0, deadline - Date.now())));
     }
   }
 
   /**
-   * Opens a watch at the member that answered last; `onMessage` gets its answers. Resolves when `signal` aborts, rejects
-   * when the connection ends or etcd ends the watch.
+   * Opens a watch on the member that responded most recently and passes each message to `onMessage`. Resolves
+   * when `signal` aborts. Rejects if the connection closes or etcd ends the watch.
    */
   watch(
     request: WatchRequest,
@@ -117,12 +120,12 @@ export class EtcdClient {
     });
   }
 
-  /** Whether the member with the last watch answers, with or without a majority. */
+  /** Rejects unless the member that serves the watch responds in time, with or without quorum. */
   async ping(path: string, body: object, milliseconds: number): Promise<void> {
     await this.#once(this.#watched, path, body, milliseconds);
   }
 
-  /** Goes on with the next member from now on. */
+  /** Switches to the next member for subsequent requests. */
   avoidMember(): void {
     this.#preferred = (this.#preferred + 1) % this.#endpoints.length;
   }
@@ -155,7 +158,7 @@ export class EtcdClient {
       headers: {
         'content-type': 'application/json',
         'content-length': Buffer.byteLength(text),
-        // A member that has lost the others refuses at once instead of trying for seconds.
+        // With this header, a member that has no leader fails immediately instead of waiting for seconds.
         ...(isLocal(body) ? {} : { 'grpc-metadata-hasleader': 'true' }),
       },
     });
@@ -183,7 +186,7 @@ function isLocal(body: object): boolean {
   return 'serializable' in body && body.serializable === true;
 }
 
-/** An error of the moment: no leader, a member starting or too slow. */
+/** Returns true for transient errors, such as no leader or a member that is starting or slow. */
 function isPassing(error: EtcdError): boolean {
   return error.code === grpcCode.unavailable || error.code === grpcCode.deadlineExceeded;
 }
@@ -214,7 +217,7 @@ function readAll(response: http.IncomingMessage): Promise<string> {
 }
 
 function readLines(response: http.IncomingMessage, onLine: (line: string) => void): void {
-  // Kept in pieces: a long line arrives in hundreds of chunks.
+  // Collect the pieces and join them once, because a long line arrives in hundreds of chunks.
   let pieces: string[] = [];
   response.setEncoding('utf8');
   response.on('data', (chunk: string) => {
@@ -228,13 +231,13 @@ function readLines(response: http.IncomingMessage, onLine: (line: string) => voi
   });
 }
 
-/** The parsed body of an answer; throws EtcdError for an error. */
+/** Parses a response body. Throws EtcdError for an error response. */
 function answer(status: number, text: string): unknown {
   let body: unknown;
   try {
     body = JSON.parse(text);
   } catch (cause) {
-    // Proxies and wrong ports answer with HTML.
+    // A proxy or another service on that port may respond with HTML.
     throw new Error(`the answer is not etcd's (HTTP status ${status})`, { cause });
   }
   if (status === 200) return body;

@@ -1,7 +1,8 @@
 /**
- * Brings the changes of a cluster into this node's copy: reads everything once, then follows a watch. Reads of the
- * configuration need only the copy, so they go on when etcd or its quorum is gone; it catches up by itself afterwards.
- * The daemon follows all the time; any other process does while it waits for its own change and the daemon is down.
+ * Replicates the cluster's config into this node's local replica by loading a snapshot and then following a
+ * watch. Config reads use only the replica, so they keep working without etcd or quorum, and the replica
+ * catches up automatically afterward. The daemon follows continuously. Other processes follow only while they
+ * wait for their own commit and the daemon is down.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -23,21 +24,21 @@ import {
   type WatchResponse,
 } from './wire.ts';
 
-/** Documents in one answer while everything is read; fewer when they turn out to be large. */
+/** Number of documents per page during a full load. It is reduced if a response is too large. */
 const pageSize = 1000;
 
 /**
- * Milliseconds between checks that the watched member is still there, and that it gets to answer. After a cut of the network TCP waits
- * as long again before it resumes, so a connection that has missed more than this is given up.
+ * Interval and timeout (`patience`) in ms for pinging the watched member. After a network outage, TCP backoff
+ * delays recovery by about the length of the outage, so the connection is dropped once a ping times out.
  */
 const ping = { interval: 1000, patience: 3000 };
 
-/** Milliseconds before the watch is opened again: at first, and at most. */
+/** Initial and maximum delay before the watch is reopened. */
 const retryDelay = { first: 50, most: 500 };
-/** Milliseconds of silence after which another watch may take the place of the present one. */
+/** How long a watch must be silent before `renew` may replace it. */
 const longestSilence = 1000;
 
-/** Within which an event arrives (ms). */
+/** Time allowed for in-flight watch events to arrive. */
 const eventTime = 1000;
 
 type Events = NonNullable<WatchResponse['events']>;
@@ -48,16 +49,16 @@ export class EtcdFollower {
   readonly #copy: SqliteStore;
   readonly #timeout: number;
   readonly #end = new AbortController();
-  /** The server has forgotten changes that the copy lacks. */
+  /** True if the replica lacks changes that a watch can no longer deliver, so a full reload is needed. */
   #stale = false;
   #following: Promise<void> | undefined;
-  /** Ends the present watch. */
+  /** Aborts the current watch. */
   #lost: AbortController | undefined;
-  /** When it last brought something, and whether the copy is still busy with that. */
+  /** When the watch last delivered a message, and whether the replica is still applying it. */
   #heard = 0;
   #isTaking = false;
 
-  /** `prefix`: starts all keys. `timeout`: milliseconds for one exchange with etcd. */
+  /** `prefix` is the common prefix of all keys. `timeout` is the timeout per etcd request in ms. */
   constructor(client: EtcdClient, prefix: string, copy: SqliteStore, timeout: number) {
     this.#client = client;
     this.#prefix = prefix;
@@ -65,14 +66,14 @@ export class EtcdFollower {
     this.#timeout = timeout;
   }
 
-  /** Follows from now on; may be called again. */
+  /** Starts following. Idempotent. */
   begin(): void {
     this.#following ??= this.#follow();
   }
 
   /**
-   * A change that etcd has acknowledged does not arrive: the watch may hang, and another one begins. One that is only busy with
-   * many changes goes on, since the next one would have to begin with the same.
+   * Restarts a watch that may be stuck. Called when a change that etcd has acknowledged does not arrive. A
+   * watch that is merely busy is left alone, because a new one would have to replay the same changes.
    */
   renew(): void {
     if (!this.#isTaking && performance.now() - this.#heard > longestSilence) this.#lost?.abort();
@@ -83,7 +84,7 @@ export class EtcdFollower {
     await this.#following;
   }
 
-  /** Makes the copy anew. Without a quorum it gets what the member at hand has. */
+  /** Reloads the whole replica. Without quorum, it loads the local state of the contacted member. */
   async reload(): Promise<void> {
     const before = this.#copy.replica.state();
     const all = await this.#load(false).catch((error: unknown) => {
@@ -93,19 +94,20 @@ export class EtcdFollower {
     const isReplaced = await this.#copy.exclusively(() =>
       this.#copy.replica.replace(all.generation, all.documents, all.revision, before),
     );
-    // What the copy lacks does not come with what is newer.
+    // A stale replica must be replaced, because newer events will not fill its gap.
     if (!isReplaced && this.#stale) throw new Error('the copy has changed while everything was read');
     this.#copy.announce();
     this.#stale = false;
   }
 
   /**
-   * Compares the copy with etcd and has it made anew when something is missing: some versions lose events of a watch after a
-   * compaction (etcd's changelog, 3.4.31 and 3.4.36). Resolves with whether all was there.
+   * Compares the replica with etcd and triggers a reload if anything is missing. Some etcd versions lose
+   * watch events after a compaction (see the etcd changelog for 3.4.31 and 3.4.36). Resolves to true if the
+   * replica was complete.
    */
   async verify(): Promise<boolean> {
     const all = await this.#load(false);
-    // What was under way arrives meanwhile.
+    // Wait for in-flight events.
     await sleep(eventTime, undefined, { signal: this.#end.signal });
     const { generation, base = 0 } = this.#copy.replica.state() ?? {};
     if (generation !== all.generation) return true;
@@ -142,7 +144,8 @@ export class EtcdFollower {
           delay = retryDelay.first;
         });
       } catch {
-        // Whatever it was: the copy stays as it is, and commits tell their callers why nothing can be changed.
+        // Retry after any error. The replica stays readable, and failing commits report the cause to their
+        // callers.
         this.#client.avoidMember();
       }
       await sleep(delay * (0.5 + Math.random()), undefined, { signal: this.#end.signal }).catch(() => {});
@@ -150,9 +153,12 @@ export class EtcdFollower {
     }
   }
 
-  /** Everything is read anew when changes cannot be had any more, or when etcd was restored or is another cluster. */
+  /**
+   * Reloads everything if the missed changes are no longer available, or if etcd was restored or belongs to a
+   * different cluster.
+   */
   async #resume(): Promise<void> {
-    // First, since another process may bring the copy further while etcd answers.
+    // Read the state first, because another process may advance the replica during the etcd request.
     const state = this.#copy.replica.state();
     const { generation, revision } = await this.#generation();
     if (this.#stale || state?.generation !== generation || revision < state.applied) await this.reload();
@@ -163,7 +169,7 @@ export class EtcdFollower {
     return { generation: generationOf(answer.kvs), revision: toNumber(answer.header?.revision) };
   }
 
-  /** Follows until the connection or this object ends. */
+  /** Follows the watch until the connection fails or the follower is closed. */
   async #watch(onAnswer: () => void): Promise<void> {
     const state = this.#copy.replica.state();
     if (!state) return;
@@ -175,7 +181,7 @@ export class EtcdFollower {
       this.#client.ping('/v3/kv/range', request, ping.patience).catch(() => lost.abort());
     }, ping.interval);
     let parts: Events = [];
-    // The copy takes one batch after the other; the connection does not wait for it.
+    // Apply batches sequentially without blocking the connection.
     let taking: Promise<unknown> = Promise.resolve();
     const onMessage = (message: WatchResponse): void => {
       onAnswer();
@@ -221,7 +227,10 @@ export class EtcdFollower {
     this.#copy.announce();
   }
 
-  /** Everything as of one revision; `local`: as the member at hand has it. */
+  /**
+   * Loads all documents at a single revision. If `local` is set, uses serializable reads, which work without
+   * quorum.
+   */
   async #load(local: boolean): Promise<{ documents: Doc[]; revision: number; generation: string }> {
     const documents: Doc[] = [];
     const { key, range_end } = keysUnder(`${this.#prefix}/doc/`);
@@ -237,7 +246,7 @@ export class EtcdFollower {
         limit = Math.ceil(limit / 8);
         continue;
       }
-      // Somebody compacted the revision away that the first page was of.
+      // The revision being read has been compacted, so start over.
       if (page === 'gone') return this.#load(local);
       if (page === 'too large')
         throw new RyokanError(
@@ -247,7 +256,7 @@ export class EtcdFollower {
       for (const kv of page.kvs ?? []) documents.push(documentOf(kv, this.#prefix));
       const last = page.kvs?.at(-1);
       if (!page.more || !last) return { documents, revision: toNumber(revision), generation };
-      // The key right behind the last one.
+      // Continue with the next possible key after the last one.
       next = Buffer.concat([Buffer.from(last.key, 'base64'), Buffer.from([0])]).toString('base64');
     }
   }
@@ -287,7 +296,10 @@ function documentOf(kv: KeyValue, prefix: string): Doc {
   };
 }
 
-/** A transaction's writes, and from the history entries that it wrote with them its time and author. */
+/**
+ * Groups watch events into transactions. The time and author come from the history entries written in the
+ * same transaction.
+ */
 function transactionsOf(events: Events, prefix: string): RemoteTransaction[] {
   const found = new Map<number, { time: number; author: string; writes: Write[] }>();
   for (const { type, kv } of events) {

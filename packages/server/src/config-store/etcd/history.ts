@@ -1,7 +1,7 @@
 /**
- * How the last changes of a document are kept in etcd: a ring of keys for each document, one key a change, written in
- * the transaction of the change itself. A ring needs no removal of old entries, and etcd's own revision of a key puts
- * its entries in order, so nothing but the place of the newest one has to be known to write the next.
+ * Stores the recent history of each document in etcd as a ring buffer of keys. Each change writes one key in
+ * the same transaction as the change itself. Old entries are simply overwritten, and etcd's key revisions
+ * define the order. A writer therefore only needs to know the slot of the newest entry.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -9,35 +9,34 @@ import type { HistoryEntry } from '../store.ts';
 import { keptChanges } from '../transaction.ts';
 import { decode, encode, type KeyValue, keysUnder, type RangeRequest, toNumber } from './wire.ts';
 
-/** Value of a ring's key, as JSON. */
+/** The JSON value of a key in the ring. */
 interface StoredEntry {
-  /** Of the transaction, so that one whose answer was lost knows its own work again. */
+  /** Transaction ID. It lets a writer whose response was lost recognize its own commit. */
   readonly id: string;
   readonly time: number;
   readonly author: string;
   readonly text: string | null;
 }
 
-/** Newest entry of a document's ring. */
+/** The newest entry in a document's ring. */
 export interface RingEnd {
-  /** Place in the ring. */
+  /** Index in the ring. */
   readonly slot: number;
-  /** Revision of the change; 0 when the ring is empty. */
+  /** Revision of the change, or 0 if the ring is empty. */
   readonly revision: number;
 }
 
-/** Before the first change. */
 const emptyRing: RingEnd = { slot: -1, revision: 0 };
 
 export class HistoryRings {
   readonly #prefix: string;
 
-  /** `prefix`: what stands before a document's path in the keys. */
+  /** `prefix` precedes the document path in each key. */
   constructor(prefix: string) {
     this.#prefix = prefix;
   }
 
-  /** Paths have no NUL, so it ends the path. */
+  /** NUL terminates the path, because paths cannot contain it. */
   #ring(path: string): string {
     return `${this.#prefix}${path}\0`;
   }
@@ -50,12 +49,12 @@ export class HistoryRings {
     return (slot + 1) % keptChanges;
   }
 
-  /** Asks for the last `limit` entries, newest first. */
+  /** Builds a request for the last `limit` entries, newest first. */
   newest(path: string, limit: number): RangeRequest {
     return { ...keysUnder(this.#ring(path)), limit: `${limit}`, sort_target: 'MOD', sort_order: 'DESCEND' };
   }
 
-  /** From the answer to `newest(path, 1)`. */
+  /** Derives the end of the ring from the response to `newest(path, 1)`. */
   end(path: string, newest: KeyValue | undefined): RingEnd {
     if (!newest) return emptyRing;
     return {

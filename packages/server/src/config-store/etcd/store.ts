@@ -1,8 +1,9 @@
 /**
- * Commits to a cluster's configuration: transactions in etcd, which are done once this node's copy shows them.
- *
- * Keys: `<prefix>/doc/<path>` with the plain text, `<prefix>/history/<path>\0<slot>` with JSON (history.ts),
- * `<prefix>/generation` (config-store/sqlite/replica.ts). A document's revision is etcd's `mod_revision` plus the generation's base.
+ * Commits config changes to etcd. A commit completes once it is visible in this node's replica. The keys are:
+ * - `<prefix>/doc/<path>`: the document text.
+ * - `<prefix>/history/<path>\0<slot>`: history entries as JSON (history.ts).
+ * - `<prefix>/generation`: see config-store/sqlite/replica.ts.
+ * A document's revision is its etcd `mod_revision` plus the generation's base.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -35,20 +36,23 @@ import {
 import { grpcCode, type RangeResponse, type TransactionResponse } from './wire.ts';
 
 export interface EtcdOptions {
-  /** URLs of the members, the nearest first. */
+  /** Member URLs, nearest first. */
   readonly endpoints: readonly string[];
-  /** Starts all keys, for example `/ryokan`. */
+  /** Common prefix of all keys, for example `/ryokan`. */
   readonly prefix: string;
   readonly tls?: EtcdTls | undefined;
-  /** Milliseconds after which a commit without an answer rejects with 'unavailable'. Default 5000. */
+  /** Timeout in ms after which a commit rejects with 'unavailable'. Defaults to 5000. */
   readonly timeout?: number | undefined;
-  /** As etcd was started with, when that is not its default. */
+  /** The limits that etcd was started with, if they differ from the defaults. */
   readonly limits?: EtcdLimits | undefined;
 }
 
-/** Milliseconds after which a process that waits for its own change follows etcd itself: the daemon is down. */
+/**
+ * If its own commit has not arrived after this time, a process assumes that the daemon is down and follows
+ * etcd itself.
+ */
 const daemonTime = 300;
-/** Milliseconds after which the watch that should have brought it is taken for hanging. */
+/** If a commit has not arrived after this time, the watch is assumed to be stuck. */
 const watchTime = 1000;
 
 export class EtcdStore {
@@ -59,7 +63,7 @@ export class EtcdStore {
   readonly #format: TransactionFormat;
   readonly #limits: EtcdLimits;
   readonly #timeout: number;
-  /** Ends of rings by path, as this process's last writes left them. */
+  /** Cached end of each document's history ring, as of this process's last write. */
   readonly #ends = new Map<string, RingEnd>();
   readonly #queue = new KeyedQueue();
   readonly #commits = new Set<Promise<number>>();
@@ -82,7 +86,8 @@ export class EtcdStore {
     options: CommitOptions = {},
   ): Promise<number> {
     const deadline = Date.now() + this.#timeout;
-    // Two of this process at one document would only make each other try again.
+    // Serialize this process's commits to the same document. Running them concurrently would only cause
+    // retries.
     const paths = writes.map(({ path }) => path);
     const commit = this.#queue.run(paths, () =>
       this.#commit(conditions, writes, options.author ?? '', deadline),
@@ -111,7 +116,7 @@ export class EtcdStore {
     );
   }
 
-  /** The last changes as the cluster has them, also those from before this node joined. */
+  /** Returns a document's recent history from etcd, including changes from before this node joined. */
   async history(path: string, limit: number): Promise<HistoryEntry[]> {
     const request = this.#rings.newest(path, limit);
     const { base } = this.#state();
@@ -129,7 +134,7 @@ export class EtcdStore {
     }
   }
 
-  /** Another one takes its place: commits that have begun come to their end here. */
+  /** Closes the store after its pending commits have finished. Used when a new store replaces it. */
   async retire(): Promise<void> {
     await this.follower.close();
     await Promise.allSettled(this.#commits);
@@ -148,7 +153,7 @@ export class EtcdStore {
     return state;
   }
 
-  /** etcd's revision of a document as the copy has it; 0 when it is not there. */
+  /** Returns the etcd revision of a document according to the replica, or 0 if it does not exist. */
   #known(path: string): number {
     const revision = this.#copy.get(path)?.revision ?? 0;
     return revision === 0 ? 0 : revision - this.#state().base;
@@ -185,7 +190,7 @@ export class EtcdStore {
     }
   }
 
-  /** Finds out what the transaction rests on besides its conditions. */
+  /** Adds the expected revision and history ring position to each write. */
   async #plan(base: Omit<Plan, 'writes'>, writes: readonly Write[], deadline: number): Promise<Plan> {
     const conditioned = new Map(base.conditions.map(({ path, revision }) => [path, revision]));
     const known = writes.map(({ path }) => conditioned.get(path) ?? this.#known(path));
@@ -198,7 +203,10 @@ export class EtcdStore {
     return { ...base, writes: planned };
   }
 
-  /** The ends of the written documents' rings; asks etcd for those that this process was not the last to write. */
+  /**
+   * Returns the history ring end for each written document. Queries etcd unless this process was the last to
+   * write the document.
+   */
   async #ringEnds(
     writes: readonly Write[],
     known: readonly number[],
@@ -231,7 +239,7 @@ export class EtcdStore {
     return this.#format.outcome(plan, answer);
   }
 
-  /** Waits until this process reads what it wrote. */
+  /** Waits until the commit is visible in the local replica (read-your-writes). */
   async #done(plan: Plan, revision: number, deadline: number): Promise<number> {
     const effective = effectiveWrites(plan);
     if (effective.length === 0) return revision;
@@ -246,7 +254,10 @@ export class EtcdStore {
     );
   }
 
-  /** Waits until the copy shows what the transaction failed on: the next try would fail on the same again. */
+  /**
+   * Waits until the replica has the changes that made the transaction fail. An earlier retry would fail for
+   * the same reason.
+   */
   async #caughtUp({ found, at }: Failure, deadline: number): Promise<void> {
     const shown = ([path, revision]: [string, number]): boolean => {
       if (revision > 0) return this.#state().applied >= revision;
@@ -254,24 +265,24 @@ export class EtcdStore {
       return here === 0 || here > at;
     };
     const isShown = () => [...found].every(shown);
-    // The generation has changed, and the copy is about to be made anew.
+    // The documents are current, so the generation must have changed. The replica is about to be reloaded.
     if (isShown()) await sleep(10);
     else await this.#until(isShown, deadline);
   }
 
-  /** True as soon as `test` holds for the copy, false at `deadline`. */
+  /** Polls until `test` passes. Returns false if `deadline` passes first. */
   async #until(test: () => boolean, deadline: number): Promise<boolean> {
     const begun = Date.now();
     for (let wait = 1; !test(); ) {
       const now = Date.now();
-      // Most changes arrive within some milliseconds, and callers wait for each of them.
+      // Poll quickly at first. Most changes arrive within a few ms, and every commit waits for this.
       if (now - begun > 15) wait = Math.min(wait * 1.5, 20);
       if (this.#closing || now >= deadline) return false;
       if (now - begun >= daemonTime) this.follower.begin();
       if (now - begun >= watchTime) this.follower.renew();
       await sleep(wait);
     }
-    // Watches hear of a change before its commit resolves.
+    // Notify watchers before the commit resolves.
     this.#copy.deliver();
     return true;
   }

@@ -1,6 +1,4 @@
-/**
- * A store transaction as an etcd transaction, and what etcd's answer means.
- */
+/** Translates store transactions into etcd transactions and interprets etcd's responses. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Condition, Write } from '../store.ts';
@@ -14,7 +12,7 @@ import {
   toNumber,
 } from './wire.ts';
 
-/** etcd's limits for one transaction (its options --max-txn-ops and --max-request-bytes). */
+/** etcd's per-transaction limits (--max-txn-ops and --max-request-bytes). */
 export interface EtcdLimits {
   readonly operations: number;
   readonly bytes: number;
@@ -22,9 +20,9 @@ export interface EtcdLimits {
 
 export const defaultLimits: EtcdLimits = { operations: 128, bytes: 1.5 * 1024 * 1024 };
 
-/** A write together with what it rests on. */
+/** A write with the state that it expects to find. */
 export interface PlannedWrite extends Write {
-  /** Revision of the document that is overwritten; 0 when there is none. */
+  /** Revision of the document being overwritten, or 0 if it does not exist. */
   readonly known: number;
   readonly ring: RingEnd;
 }
@@ -33,23 +31,25 @@ export interface Plan {
   readonly id: string;
   readonly author: string;
   readonly time: number;
-  /** Value of the generation's key that the copy is of. */
+  /** Value of the generation key that the replica belongs to. */
   readonly generation: string;
   readonly conditions: readonly Condition[];
   readonly writes: readonly PlannedWrite[];
 }
 
-/** What became of a transaction. */
+/** The result of a transaction. */
 export type Outcome = { readonly kind: 'done'; readonly revision: number } | Failure;
 
 export interface Failure {
   readonly kind: 'failed';
-  /** Path of a condition that does not hold; undefined when only a document that is overwritten without condition has
-   * changed since it was looked at, so that another try may succeed. */
+  /**
+   * Path of the condition that failed. Undefined if only an unconditionally written document changed after
+   * planning, in which case a retry may succeed.
+   */
   readonly conflict: string | undefined;
-  /** Revisions that the documents have instead, 0 for those that are not there. */
+  /** The actual revision of each document, or 0 if it does not exist. */
   readonly found: ReadonlyMap<string, number>;
-  /** Revision of the whole key space then. */
+  /** Revision of the key space at the time of the failure. */
   readonly at: number;
 }
 
@@ -59,7 +59,7 @@ export class TransactionFormat {
   readonly #limits: EtcdLimits;
   readonly #generation: string;
 
-  /** `generation`: that key, encoded. */
+  /** `generation` is the base64-encoded generation key. */
   constructor(documents: string, rings: HistoryRings, limits: EtcdLimits, generation: string) {
     this.#generation = generation;
     this.#documents = documents;
@@ -67,7 +67,7 @@ export class TransactionFormat {
     this.#limits = limits;
   }
 
-  /** Throws RyokanError 'parameter' when it is more than etcd takes. */
+  /** Builds the etcd request. Throws RyokanError 'parameter' if it exceeds etcd's limits. */
   request(plan: Plan): TransactionRequest {
     const effective = effectiveWrites(plan);
     const known = revisions(plan);
@@ -98,7 +98,7 @@ export class TransactionFormat {
     const paths = [...revisions(plan).keys()];
     const marker = ranges[paths.length];
     const earlier = marker && decodeEntry(marker);
-    // An attempt before this one did it, but its answer was lost.
+    // An earlier attempt succeeded, but its response was lost.
     if (earlier?.id === plan.id) return { kind: 'done', revision: earlier.revision };
     const found = new Map(paths.map((path, index) => [path, toNumber(ranges[index]?.mod_revision)]));
     const broken = plan.conditions.find(({ path, revision }) => found.get(path) !== revision);
@@ -128,12 +128,12 @@ export class TransactionFormat {
   }
 }
 
-/** What a removal of nothing, and with it the whole list, comes down to. */
+/** Returns the planned writes, minus deletions of documents that do not exist. */
 export function effectiveWrites(plan: Plan): PlannedWrite[] {
   return plan.writes.filter(({ known, text }) => known !== 0 || text !== null);
 }
 
-/** `bytes`: as counted here; undefined when etcd said so. */
+/** `bytes` is the locally estimated size, or undefined if etcd itself rejected the request. */
 export function tooLarge(bytes: number | undefined, most: number): RyokanError {
   const mebibytes = (value: number): string => `${(value / 1024 / 1024).toFixed(1)} MiB`;
   return new RyokanError(
@@ -148,7 +148,7 @@ export function tooLarge(bytes: number | undefined, most: number): RyokanError {
   );
 }
 
-/** Revisions that the transaction rests on, the caller's and those of the documents that it overwrites. */
+/** Returns the expected revision of each document that is written or named in a condition. */
 function revisions(plan: Plan): Map<string, number> {
   return new Map([
     ...plan.writes.map(({ path, known }) => [path, known] as const),
@@ -163,8 +163,8 @@ function unchanged(key: string, revision: number): Compare {
 }
 
 /**
- * For a document that is created, the ring of an earlier one of this path may have grown since it was looked at: then
- * the next slot is newer than what was its end.
+ * Guards the ring slot when a document is created. An earlier document at this path may have extended the
+ * ring since it was read, in which case the next slot is newer than the known end.
  */
 function notNewer(slot: string, end: number): Compare {
   return { key: slot, target: 'MOD', result: 'LESS', mod_revision: `${end + 1}` };
@@ -174,7 +174,7 @@ function entryOf({ id, time, author }: Plan, { text }: Write): string {
   return encodeEntry({ id, time, author, text });
 }
 
-/** Bytes of an operation in etcd's own encoding, a little more rather than less. */
+/** Estimates the size of an operation in etcd's wire encoding, erring on the high side. */
 function sizeOf(operation: Compare | RequestOperation): number {
   return Math.ceil((JSON.stringify(operation).length * 3) / 4);
 }

@@ -1,11 +1,11 @@
-/** Writes the documents of a node into an empty etcd, in as few transactions as its limits allow. */
+/** Uploads a node's documents to an empty etcd in as few transactions as its limits allow. */
 
 import type { Doc } from '../store.ts';
 import type { EtcdClient } from './client.ts';
 import { encodeEntry, type HistoryRings } from './history.ts';
 import { encode, type RequestOperation } from './wire.ts';
 
-/** Half of what one transaction of etcd takes, as each document brings its history entry. */
+/** Half of etcd's transaction limits, because each document also gets a history entry. */
 const most = { documents: 60, characters: 500_000 };
 
 export async function uploadDocuments(
@@ -13,7 +13,7 @@ export async function uploadDocuments(
   prefix: string,
   rings: HistoryRings,
   documents: readonly Doc[],
-  /** Milliseconds for each transaction. */
+  /** Timeout per transaction in ms. */
   timeout: number,
 ): Promise<void> {
   const time = Date.now();

@@ -1,11 +1,11 @@
 /**
- * The parts of etcd's v3 API in its JSON form that the store uses (etcd documentation, "gRPC gateway"): keys and values
- * are base64, 64-bit numbers are strings, and fields that are zero or empty are left out.
+ * Types for the parts of etcd's v3 JSON API that the store uses (etcd documentation, "gRPC gateway"). Keys
+ * and values are base64, 64-bit numbers are strings, and zero or empty fields are omitted.
  */
 
 export interface Header {
   readonly cluster_id?: string;
-  /** Of the whole key space, when the answer was made. */
+  /** Revision of the key space at the time of the response. */
   readonly revision?: string;
 }
 
@@ -15,7 +15,7 @@ export interface KeyValue {
   readonly mod_revision?: string;
 }
 
-/** The keys from `key` up to, but without, `range_end`; only `key` when there is none. */
+/** The half-open key range [`key`, `range_end`), or just `key` if `range_end` is omitted. */
 export interface Range {
   readonly key: string;
   readonly range_end?: string;
@@ -24,7 +24,7 @@ export interface Range {
 export interface RangeRequest extends Range {
   readonly limit?: string;
   readonly revision?: string;
-  /** Answered by the member that is asked, without a majority. */
+  /** Serves the read from the contacted member's local state, without quorum. */
   readonly serializable?: boolean;
   readonly keys_only?: boolean;
   readonly count_only?: boolean;
@@ -68,9 +68,9 @@ export interface TransactionResponse {
 export interface WatchRequest {
   readonly create_request: Range & {
     readonly start_revision: string;
-    /** An answer without events now and then, so that the revision to go on from does not grow old. */
+    /** Requests periodic empty responses that keep the resume revision current. */
     readonly progress_notify: true;
-    /** Large answers come in several parts, all but the last with `fragment`. */
+    /** Splits large responses into parts. All but the last part have `fragment` set. */
     readonly fragment: true;
   };
 }
@@ -79,20 +79,20 @@ export interface WatchResponse {
   readonly header?: Header;
   readonly created?: boolean;
   readonly canceled?: boolean;
-  /** When cancelled because events are gone from the server: it has them only from here on. */
+  /** The oldest available revision. Set if the watch was canceled because its events have been compacted. */
   readonly compact_revision?: string;
   readonly cancel_reason?: string;
   readonly fragment?: boolean;
   readonly events?: readonly { readonly type?: 'DELETE'; readonly kv?: KeyValue }[];
 }
 
-/** A line of a streamed answer. */
+/** One line of a streamed response. */
 export interface StreamLine {
   readonly result?: WatchResponse;
   readonly error?: { readonly message?: string; readonly grpc_code?: number };
 }
 
-/** gRPC status codes (grpc.io, "Status codes") that make a difference here. */
+/** The gRPC status codes that Ryokan handles (grpc.io, "Status codes"). */
 export const grpcCode = {
   invalidArgument: 3,
   deadlineExceeded: 4,
@@ -114,7 +114,7 @@ export function toNumber(value: string | undefined): number {
   return Number(value ?? 0);
 }
 
-/** All keys that start with `prefix`, which ends in an ASCII character. */
+/** Returns the range of all keys that start with `prefix`. The prefix must end in an ASCII character. */
 export function keysUnder(prefix: string): Required<Range> {
   const end = prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
   return { key: encode(prefix), range_end: encode(end) };

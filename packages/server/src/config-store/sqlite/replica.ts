@@ -1,35 +1,39 @@
 /**
- * In a cluster etcd is the log of all changes and `config.db` this node's copy, which every process reads. This is the
- * SQLite side of it: changes are taken over in order, each once, whichever process of the node brings them.
+ * Maintains the SQLite replica of a cluster's config. In a cluster, etcd is the log of all changes, and
+ * `config.db` is the local replica that every process reads. Changes are applied in order and exactly once,
+ * regardless of which process applies them.
  */
 import type { SqliteDatabase } from '../../host/sqlite.ts';
 import type { Doc, Write } from '../store.ts';
 
-/** What `config.db` knows of the cluster that it is a copy of. */
+/** Replication state stored in `config.db`. */
 export interface ReplicaState {
   /**
-   * Value of the cluster's generation key, `{"id": …, "base": …}`. A restore writes a new one, and every copy with
-   * another one is made anew. All transactions compare it.
+   * Value of the cluster's generation key, `{"id": …, "base": …}`. A restore writes a new value, which forces
+   * all replicas to reload. Every transaction checks it.
    */
   readonly generation: string;
-  /** Store revision = `base` + etcd's revision: `base` is raised when etcd's own revisions begin again. */
+  /** A store revision is `base` plus the etcd revision. `base` is raised when etcd's revisions start over. */
   readonly base: number;
-  /** The copy has all changes up to this revision of etcd. */
+  /** The etcd revision up to which all changes have been applied. */
   readonly applied: number;
 }
 
-/** How the processes of this node reach etcd. */
+/** The etcd connection settings shared by this node's processes. */
 export interface Connection {
   readonly endpoints: readonly string[];
-  /** Starts all keys. */
+  /** Common prefix of all keys. */
   readonly prefix: string;
-  /** Changes with the certificates, so that every process of the node reads them again. */
+  /** Changes when the certificates change, so that all processes on the node reload them. */
   readonly trust?: string;
-  /** The cluster has removed this node (seconds since the epoch): the copy stays as it is. */
+  /**
+   * When this node was removed from the cluster, in seconds since the epoch. Replication stops once it is
+   * set.
+   */
   readonly removed?: number;
 }
 
-/** One transaction as etcd's watch reports it. Revisions here are etcd's. */
+/** A transaction as reported by the etcd watch. `revision` is an etcd revision. */
 export interface RemoteTransaction {
   readonly revision: number;
   readonly time: number;
@@ -37,10 +41,13 @@ export interface RemoteTransaction {
   readonly writes: readonly Write[];
 }
 
-/** The store writes through etcd now: raised inside a local transaction that began before. */
+/** Thrown inside a local transaction if the store has since switched to writing through etcd. */
 export class Replicated extends Error {}
 
-/** Documents are being moved into a cluster: a commit waits as it does for another process. */
+/**
+ * Thrown while documents are being uploaded to a new cluster. The commit waits, as it would for another
+ * process's lock.
+ */
 export class Frozen extends Error {}
 
 export const generationText = (id: string, base: number): string => JSON.stringify({ id, base });
@@ -61,7 +68,7 @@ export interface ReplicaTables {
   readonly list: () => readonly Doc[];
 }
 
-/** Its writes belong inside `SqliteStore.exclusively`. */
+/** All write methods must be called inside `SqliteStore.exclusively`. */
 export class Replica {
   readonly #tables: ReplicaTables;
   readonly #meta: ReturnType<typeof metaStatements>;
@@ -72,7 +79,7 @@ export class Replica {
     this.#meta = metaStatements(database);
   }
 
-  /** Undefined: the node is on its own, and `config.db` is the store itself. */
+  /** Returns undefined on a standalone node, where `config.db` is the primary store. */
   state(): ReplicaState | undefined {
     const text = this.#meta.get.get('replica')?.[0];
     if (text === undefined) return undefined;
@@ -85,7 +92,7 @@ export class Replica {
     return text === undefined ? undefined : (JSON.parse(text) as Connection);
   }
 
-  /** What the cluster writes after it has removed this node is not for it. */
+  /** Changes that the cluster makes after removing this node must not be applied. */
   private get isFrozen(): boolean {
     return this.connection()?.removed !== undefined;
   }
@@ -94,7 +101,7 @@ export class Replica {
     this.#meta.set.run('connection', JSON.stringify(connection));
   }
 
-  /** Called inside the transaction of every local commit. */
+  /** Throws unless local commits are allowed. Called inside the transaction of every local commit. */
   demandLocal(): void {
     if (this.state()) throw new Replicated('the store has become part of a cluster');
     if (this.#meta.get.get('frozen')) throw new Frozen('the store is being moved into a cluster');
@@ -105,7 +112,10 @@ export class Replica {
     else this.#meta.remove.run('frozen');
   }
 
-  /** Takes over what is new among `transactions`; false when the copy is one of another generation. */
+  /**
+   * Applies the transactions that are not yet in the replica. Returns false if the replica belongs to another
+   * generation or the node was removed.
+   */
   apply(generation: string, transactions: readonly RemoteTransaction[]): boolean {
     const state = this.state();
     if (state?.generation !== generation || this.isFrozen) return false;
@@ -120,9 +130,10 @@ export class Replica {
   }
 
   /**
-   * Makes the copy anew: `documents` are all that the cluster has as of its revision `applied`; `seen` is what the copy had when
-   * they were read. False when another process has brought it further since: the changes in between would be lost, as whoever
-   * follows the cluster receives each of them once.
+   * Replaces the replica with `documents`, the cluster's full content at etcd revision `applied`. `seen` is
+   * the replica's state from before they were read. Returns false if another process has since advanced the
+   * replica past `applied`. Replacing it would lose those changes, because a watch delivers each change only
+   * once.
    */
   replace(
     generation: string,
@@ -141,14 +152,14 @@ export class Replica {
       if (before.get(path) !== base + revision) this.#write(base + revision, time, '', path, text);
       before.delete(path);
     }
-    // When exactly they were removed is not known any more.
+    // The actual revision of these deletions is unknown.
     for (const path of before.keys()) this.#write(base + applied, time, '', path, null);
     this.#save({ generation, base, applied });
     this.freeze(false);
     return true;
   }
 
-  /** The node goes on alone, with the documents that `keeps` wants. */
+  /** Makes the node standalone, keeping the documents for which `keeps` returns true. */
   detach(keeps: (path: string) => boolean): void {
     const documents = this.#tables.list();
     const revision = documents.reduce((most, doc) => Math.max(most, doc.revision), 0);

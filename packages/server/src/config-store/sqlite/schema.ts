@@ -1,16 +1,15 @@
-/**
- * Tables of `config.db`, and the check that a file is one this version can use.
- */
+/** Defines the tables of `config.db` and checks that this version can use a given file. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { SqliteDatabase } from '../../host/sqlite.ts';
 
-/** Raised when older versions can no longer use the file. */
+/** Increment this when older versions can no longer use the file. */
 export const schemaVersion = 1;
 
 /**
- * Texts compare by bytes (SQLite's BINARY), so the primary key gives the order of paths. The newest row of a document
- * stays in `history` for ever: its largest revision is the store's, and removals are found there.
+ * SQLite compares text bytewise (BINARY collation), so the primary key sorts paths in byte order. Each
+ * document's newest `history` row is never deleted, because the store's revision is the highest one in that
+ * table and deletions are recorded only there.
  */
 const tables = `
   CREATE TABLE IF NOT EXISTS documents (
@@ -31,7 +30,10 @@ const tables = `
   INSERT OR IGNORE INTO meta VALUES ('schema', '${schemaVersion}');
 `;
 
-/** Makes the tables in an empty database; throws RyokanError when the file holds something else or something newer. */
+/**
+ * Creates the tables in an empty database. Throws RyokanError if the file is not a config store or has a
+ * newer schema.
+ */
 export function prepareSchema(database: SqliteDatabase): void {
   const names = database.prepare<[], [string]>("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
   // Two processes may open a new file at once, hence IF NOT EXISTS.

@@ -1,10 +1,10 @@
 /**
- * The documents of this node in one SQLite file, which the daemon and its workers have open together: the store itself on
- * a single node, the copy that everybody reads in a cluster (replica.ts).
+ * Stores this node's documents in one SQLite file, which the daemon and its workers share. On a standalone
+ * node it is the primary store. In a cluster it is the local replica (replica.ts).
  *
- * Reads go to SQLite with prepared statements, so they are as new as the last commit of any process and cost no memory.
- * A commit is one BEGIN IMMEDIATE transaction, made and synced to disk before `commit` returns its promise, unless
- * another process is writing just then.
+ * Reads query SQLite with prepared statements, so they always see the latest commit of any process and need
+ * no in-memory cache. A commit is one BEGIN IMMEDIATE transaction. It is executed and synced to disk before
+ * `commit` returns its promise, unless another process is writing at that moment.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -28,19 +28,25 @@ import { prepareSchema } from './schema.ts';
 import { WalSignal } from './wal-signal.ts';
 
 export interface SqliteStoreOptions {
-  /** Milliseconds that a commit waits for other processes' commits before it rejects with 'unavailable'. Default 5000. */
+  /**
+   * Time in ms that a commit waits for other processes before it rejects with 'unavailable'. Defaults to
+   * 5000.
+   */
   readonly timeout?: number;
-  /** Page cache in KiB, see host/sqlite.ts. */
+  /** Page cache size in KiB. See host/sqlite.ts. */
   readonly cacheKiB?: number;
 }
 
 /**
- * How long a commit waits inside SQLite, blocking this process, before it waits outside: enough for another process's
- * commit on a fast disk.
+ * How long SQLite blocks this process on a lock before the commit falls back to async retries. It is long
+ * enough for another process's commit on a fast disk.
  */
 const blockingWait = 10;
 
-/** Changes younger than this stay in the history beyond the number kept, so that no watch of a busy process misses one. */
+/**
+ * History entries younger than this are never pruned, so that a watcher in a busy process does not miss a
+ * change.
+ */
 const watchGrace = 10_000;
 
 type DocRow = [path: string, text: string, revision: number];
@@ -48,8 +54,8 @@ type HistoryRow = [revision: number, time: number, author: string, text: string 
 type ChangeRow = [revision: number, path: string, text: string | null];
 
 /**
- * Opens the store in `file`, making it if there is none; the folder must exist. Throws RyokanError when the file is no
- * configuration store ('failed') or of a newer version ('unsupported').
+ * Opens the store in `file`, creating it if necessary. The directory must exist. Throws RyokanError 'failed'
+ * if the file is not a config store, or 'unsupported' if a newer version wrote it.
  */
 export function openSqliteStore(file: string, options: SqliteStoreOptions = {}): SqliteStore {
   const database = openSqlite(file, { busyTimeout: blockingWait, cacheKiB: options.cacheKiB });
@@ -63,14 +69,14 @@ export function openSqliteStore(file: string, options: SqliteStoreOptions = {}):
 }
 
 export class SqliteStore implements ConfigStore {
-  /** Not for writes by others than config-store/etcd/follower.ts and config-store/config-store.ts. */
+  /** Only config-store/etcd/follower.ts and config-store/config-store.ts may write to the replica. */
   readonly replica: Replica;
   readonly #database: SqliteDatabase;
   readonly #timeout: number;
   readonly #statements: ReturnType<typeof prepareStatements>;
   readonly #feed = new ChangeFeed();
   readonly #signal: WalSignal;
-  /** Revision up to which changes were delivered; counts only while there are watches. */
+  /** Revision up to which changes have been delivered. Only meaningful while watches exist. */
   #delivered = 0;
   #closed = false;
 
@@ -115,21 +121,21 @@ export class SqliteStore implements ConfigStore {
     return revision;
   }
 
-  /** Tells this process and the others of the node that there is something new to read. */
+  /** Notifies watchers in this and all other local processes of new changes. */
   announce(): void {
     this.#signal.send();
     this.deliver();
   }
 
-  /** Calls the watches of this process for what they have not seen yet. */
+  /** Delivers pending changes to this process's watchers. */
   deliver(): void {
     if (this.#feed.watched) this.#deliver();
   }
 
   watch(prefix: string, onChange: (changes: readonly Change[]) => void): () => void {
     if (this.#closed) throw closedError();
-    // First the signal, then the look, so that nothing falls between them; and what the others have not seen yet
-    // was before this watch.
+    // Start the signal before reading the revision, so that no change is missed in between. If other watches
+    // exist, deliver their pending changes first, because those predate this watch.
     if (this.#feed.watched) this.#deliver();
     else {
       this.#signal.start(() => this.#deliver());
@@ -148,7 +154,8 @@ export class SqliteStore implements ConfigStore {
   }
 
   async close(): Promise<void> {
-    // So that the file is complete by itself: people copy it without its write-ahead log.
+    // Checkpoint so that the database file is self-contained. Users often copy it without its write-ahead
+    // log.
     if (!this.#closed) this.#checkpoint();
     this.#closed = true;
     this.#feed.clear();
@@ -160,11 +167,14 @@ export class SqliteStore implements ConfigStore {
     try {
       this.#database.exec('PRAGMA wal_checkpoint(TRUNCATE)');
     } catch {
-      // The disk is full: the log stays, and nothing is lost.
+      // The disk is full. The write-ahead log remains, so no data is lost.
     }
   }
 
-  /** Runs `work` as a transaction: before this returns, or as soon as other processes let it. */
+  /**
+   * Runs `work` in a transaction. It runs synchronously if the database is free, and otherwise retries until
+   * the timeout.
+   */
   async exclusively<Result>(work: () => Result, transact = this.#transact): Promise<Result> {
     const deadline = Date.now() + this.#timeout;
     for (;;) {
@@ -179,8 +189,9 @@ export class SqliteStore implements ConfigStore {
   }
 
   /**
-   * The same for what etcd has already. It does not wait for the disk, which would hold up this process and the caller on another
-   * node: after a power loss the copy lacks its last changes at most, and receives them again.
+   * Like `exclusively`, for changes that etcd has already persisted. Skips the fsync, which would stall this
+   * process and the caller on another node. After a power loss, the replica at worst lacks its latest changes
+   * and fetches them again.
    */
   copy<Result>(work: () => Result): Promise<Result> {
     return this.exclusively(work, (inside) => {
@@ -195,7 +206,7 @@ export class SqliteStore implements ConfigStore {
 
   readonly #transact = <Result>(work: () => Result): Result => this.#database.transaction(work);
 
-  /** Runs inside a transaction. */
+  /** Must be called inside a transaction. */
   #write(
     conditions: readonly Condition[],
     writes: readonly Write[],
@@ -220,7 +231,7 @@ export class SqliteStore implements ConfigStore {
     return { revision: changed ? revision : last, changed };
   }
 
-  /** Of the last change, also of one that removed a document. */
+  /** Revision of the last change, including deletions. */
   get lastRevision(): number {
     return this.#revision();
   }
@@ -229,7 +240,7 @@ export class SqliteStore implements ConfigStore {
     return this.#do(() => this.#statements.revision.get()?.[0] ?? 0);
   }
 
-  /** Delivers what was not delivered yet; returns whether there was anything. */
+  /** Delivers pending changes. Returns whether there were any. */
   #deliver(): boolean {
     const rows = this.#do(() => this.#statements.changes.all(this.#delivered));
     const transactions: Change[][] = [];

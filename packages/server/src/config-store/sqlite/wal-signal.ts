@@ -1,6 +1,6 @@
 /**
- * How processes that have the same SQLite database open learn of each other's commits: inotify on the write-ahead
- * log, whose times every committer touches when its commit can be read.
+ * Notifies processes that share a SQLite database of each other's commits. Watchers use inotify on the
+ * write-ahead log, and each writer updates the log's timestamps once its commit is readable.
  */
 import { type FSWatcher, utimesSync, watch } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -8,8 +8,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 
 /**
- * Milliseconds after which to look again when the log was written and nothing new could be read: the log is written
- * before the commit shows, and its writer may have died, or been stopped, before it touched the file.
+ * Retry delays for when the log changed but no new commit was readable. SQLite writes the log before the
+ * commit becomes visible, and the writer may have died or been stopped before it updated the timestamps.
  */
 const laterLooks = [5, 25, 100, 500, 2000];
 
@@ -18,24 +18,27 @@ export class WalSignal {
   #watcher: FSWatcher | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `database`: the database's file. Its log exists as long as any connection to it is open. */
+  /**
+   * `database` is the path of the database file. Its write-ahead log exists as long as any connection is
+   * open.
+   */
   constructor(database: string) {
     this.#file = `${database}-wal`;
   }
 
-  /** Tells other processes that there is something new to read. */
+  /** Notifies other processes of a new commit. */
   send(): void {
     const now = new Date();
     try {
       utimesSync(this.#file, now, now);
     } catch {
-      // The commit stands, whatever the file's times; watching processes look again a little later by themselves.
+      // The commit is durable regardless. Watching processes will find it when they retry.
     }
   }
 
   /**
-   * Calls `look` whenever there may be something new; it returns whether there was. Keeps no process alive. Throws
-   * RyokanError when the system has no inotify watch left.
+   * Calls `poll` whenever there may be new commits. `poll` returns whether it found any. The watcher does not
+   * keep the process alive. Throws RyokanError if the inotify watch limit is reached.
    */
   start(look: () => boolean): void {
     if (this.#watcher) return;
@@ -65,7 +68,7 @@ export class WalSignal {
     try {
       found = look();
     } catch (error) {
-      // The database was busy or out of memory: the next look reads what this one missed.
+      // The database was busy or out of memory. The next poll picks up the missed changes.
       recordUnexpected(error, 'a look for changes of the configuration');
     }
     const delay = laterLooks[attempt];

@@ -1,21 +1,22 @@
-/** What the daemon and the process that draws a console say to each other; see api/console/vnc-console.ts. */
+/** Protocol between the daemon and the process that renders a console. See api/console/vnc-console.ts. */
 
 import type { ByteReader } from './rfb/byte-reader.ts';
 
-/** File descriptors of the process: the VNC client, and the terminal. */
+/** File descriptors on which the rendering process talks to the VNC client and to the terminal. */
 export const clientDescriptor = 3;
 export const terminalDescriptor = 4;
 
 /**
- * What comes first on the terminal's descriptor, as JSON behind its length (32 bits, big-endian). Output of the program
- * follows; towards the daemon goes what a browser's terminal would say after its login (console/term-protocol.ts).
+ * First message on the terminal descriptor, encoded as JSON with a 32-bit big-endian length prefix. It is
+ * followed by the output of the terminal program. In the other direction, the process sends the daemon the
+ * same messages that a browser terminal sends after login (see console/term-protocol.ts).
  */
 export interface ConsoleSettings {
-  /** Its first 8 bytes are asked of the VNC client. */
+  /** VNC password. Only the first 8 bytes are used to authenticate the client. */
   readonly password: string;
-  /** Title of the viewer's window. */
+  /** Title of the viewer window. */
   readonly name: string;
-  /** Pixels. */
+  /** Screen size in pixels. */
   readonly width: number;
   readonly height: number;
 }
@@ -27,16 +28,16 @@ export function writeSettings(settings: ConsoleSettings): Buffer {
   return Buffer.concat([length, text]);
 }
 
-/** The counterpart of `writeSettings`. */
+/** Reads settings encoded by `encodeSettings`. */
 export async function readSettings(reader: ByteReader): Promise<ConsoleSettings> {
   const length = (await reader.read(4)).readUInt32BE();
   return JSON.parse((await reader.read(length)).toString()) as ConsoleSettings;
 }
 
-/** Bytes of input in one piece. */
+/** Maximum payload of one input message, in bytes. */
 const longestInput = 64 * 1024;
 
-/** Input for the terminal's program. */
+/** Encodes text as input messages for the program running in the terminal. */
 export function inputMessages(text: string): Buffer {
   const bytes = Buffer.from(text);
   const parts: Buffer[] = [];

@@ -1,6 +1,7 @@
 /**
- * GNU Unifont as Debian's package `unifont` has it: 8x16 and 16x16 pixels a character, all of Unicode's basic plane, with
- * Japanese forms of the ideographs. One line a character: `<code point>:<rows, 2 or 4 hexadecimal digits each>`.
+ * Loads GNU Unifont from the Debian package `unifont`. The font has 8x16 and 16x16 pixel glyphs, covers the
+ * Unicode Basic Multilingual Plane, and uses the Japanese forms of ideographs. The file has one line per
+ * character: `<code point>:<rows, 2 or 4 hexadecimal digits each>`.
  */
 import { readFileSync } from 'node:fs';
 
@@ -11,7 +12,7 @@ export const cellHeight = 16;
 
 export interface Glyph {
   readonly width: 8 | 16;
-  /** 16 rows; the leftmost pixel is the highest of `width` bits. */
+  /** Bitmap of 16 rows with `width` bits each. The most significant bit is the leftmost pixel. */
   readonly rows: readonly number[];
 }
 
@@ -22,7 +23,9 @@ const blank: Glyph = { width: 8, rows: Array<number>(cellHeight).fill(0) };
 
 export class Font {
   readonly #text: Buffer;
-  /** Where the line of a character begins, plus one; 0 for none. */
+  /**
+   * Byte offset of each character's line in the font file, plus one. 0 means that the character is missing.
+   */
   readonly #lines = new Uint32Array(basicPlane);
   readonly #glyphs = new Map<number, Glyph>();
 
@@ -42,7 +45,7 @@ export class Font {
     return new Font(readFileSync(fontPath));
   }
 
-  /** The replacement character's glyph for what the font does not have. */
+  /** Returns the glyph for a code point, or the replacement character's glyph if the font has none. */
   glyph(code: number): Glyph {
     const known = this.#glyphs.get(code);
     if (known) return known;

@@ -1,4 +1,4 @@
-/** The picture that clients are shown, and which parts of it have changed. */
+/** Holds the image shown to clients and tracks which regions have changed. */
 
 export interface Area {
   readonly x: number;
@@ -7,13 +7,16 @@ export interface Area {
   readonly height: number;
 }
 
-/** Height (pixels) of the bands by which changes are kept: a line of text. */
+/** Height in pixels of the horizontal bands used to track changes. Equal to one line of text. */
 const bandHeight = 16;
 
 export class Framebuffer {
-  /** 0xRRGGBB, row by row. */
+  /** Pixels as 0xRRGGBB, in row-major order. */
   readonly pixels: Uint32Array;
-  /** Changed pixels of each band: from (inclusive), to (exclusive); nothing when from >= to. */
+  /**
+   * Changed x range of each band, from `#from` (inclusive) to `#to` (exclusive). The range is empty if from
+   * >= to.
+   */
   readonly #from: Uint16Array;
   readonly #to: Uint16Array;
 
@@ -28,7 +31,7 @@ export class Framebuffer {
     this.damage({ x: 0, y: 0, width, height });
   }
 
-  /** Marks an area as changed. It may reach beyond the picture. */
+  /** Marks an area as changed. The area may extend beyond the framebuffer. */
   damage({ x, y, width, height }: Area): void {
     const from = Math.min(x, this.width);
     const to = Math.min(x + width, this.width);
@@ -40,7 +43,9 @@ export class Framebuffer {
     }
   }
 
-  /** Changed areas in the bands that `area` touches; they count as unchanged from now on. */
+  /**
+   * Returns the changed areas in the bands that overlap the given area, and marks those bands as unchanged.
+   */
   takeDamage({ y, height }: Area): Area[] {
     const areas: Area[] = [];
     for (const band of this.#bandsOf(y, height)) {

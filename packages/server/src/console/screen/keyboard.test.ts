@@ -61,7 +61,10 @@ test('keys that a terminal does not know send nothing', () => {
     expect(press([], key)).toBeUndefined();
 });
 
-/** noVNC's table, which its package does not offer by name: the keysym of a code point. */
+/**
+ * Returns the noVNC function that maps a code point to a keysym. It is imported by path because the package
+ * does not export it.
+ */
 async function novncLookup(): Promise<(code: number) => number> {
   const main = createRequire(import.meta.url).resolve('@novnc/novnc');
   const table = (await import(join(dirname(main), 'input/keysymdef.js'))) as {
@@ -72,7 +75,8 @@ async function novncLookup(): Promise<(code: number) => number> {
 
 test('every character comes back from the keysym that noVNC sends for it', async () => {
   const lookup = await novncLookup();
-  // Two entries of its table contradict the others: it lists ǒ and ≅ under the numbers of their neighbours.
+  // Skip two inconsistent entries in the noVNC table, which lists ǒ and ≅ under the code points of
+  // neighboring characters.
   const doubtful = new Set([0x01d2, 0x2245]);
   const wrong: string[] = [];
   for (let code = 0x20; code < 0x10000; code++) {

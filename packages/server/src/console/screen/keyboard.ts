@@ -1,7 +1,9 @@
-/** Keys of a VNC client as the bytes that a terminal (xterm's way) sends for them. */
+/** Translates key events from a VNC client into xterm input sequences. */
 import { codePointOf, keysym } from './keysyms.ts';
 
-/** Modifiers as xterm numbers them in its sequences, less one. */
+/**
+ * Bit for each modifier key. The modifier parameter of an xterm sequence is the sum of these bits plus one.
+ */
 const modifierBits: Readonly<Record<number, number>> = {
   [keysym.shiftLeft]: 1,
   [keysym.shiftRight]: 1,
@@ -16,7 +18,7 @@ const shift = 1;
 const alt = 2;
 const control = 4;
 
-/** Keys whose sequence ends with a letter. */
+/** Keys whose escape sequence ends with a letter. */
 const letterKeys: Readonly<Record<number, string>> = {
   65362: 'A',
   65364: 'B',
@@ -24,7 +26,7 @@ const letterKeys: Readonly<Record<number, string>> = {
   65361: 'D',
   65360: 'H',
   65367: 'F',
-  // The keypad without Num Lock, its middle key included.
+  // Keypad keys with Num Lock off, including the center key.
   65431: 'A',
   65433: 'B',
   65432: 'C',
@@ -33,7 +35,7 @@ const letterKeys: Readonly<Record<number, string>> = {
   65436: 'F',
   65437: 'E',
 };
-/** F1 to F4; as letter keys, but never sent as cursor keys are. */
+/** F1 to F4. Their sequences also end with a letter, but do not depend on the cursor key mode. */
 const firstFunctionKeys: Readonly<Record<number, string>> = {
   65470: 'P',
   65471: 'Q',
@@ -44,7 +46,7 @@ const firstFunctionKeys: Readonly<Record<number, string>> = {
   65427: 'R',
   65428: 'S',
 };
-/** Keys whose sequence has a number and ends with a tilde. */
+/** Keys whose escape sequence consists of a number followed by a tilde. */
 const numberKeys: Readonly<Record<number, number>> = {
   [keysym.insert]: 2,
   65535: 3,
@@ -74,7 +76,9 @@ const numberKeys: Readonly<Record<number, number>> = {
 };
 const keypadEnter = 0xff8d;
 
-/** Sent with Control held, besides letters and what stands with them in ASCII (`@` to `_`). */
+/**
+ * Codes sent for Control plus a character, for characters other than letters and the ASCII range `@` to `_`.
+ */
 const controlCharacters: Readonly<Record<string, number>> = {
   ' ': 0,
   '2': 0,
@@ -95,7 +99,10 @@ export class Keyboard {
     return (this.#modifiers & shift) !== 0;
   }
 
-  /** What a key sends; undefined for nothing. `applicationCursor`: the terminal's mode DECCKM. */
+  /**
+   * Returns the input sequence for a key event, or undefined if the event sends nothing. `applicationCursor`
+   * is the terminal's DECCKM mode.
+   */
   press(key: number, down: boolean, applicationCursor: boolean): string | undefined {
     if (modifierBits[key] !== undefined) {
       if (down) this.#held.add(key);

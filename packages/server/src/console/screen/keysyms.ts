@@ -1,4 +1,7 @@
-/** X11 keysyms, by which RFB clients name keys: those of characters, and the ones of keys that a terminal knows. */
+/**
+ * X11 keysyms, which RFB clients use to identify keys. Covers characters and the special keys that a terminal
+ * supports.
+ */
 
 export const keysym = {
   backspace: 0xff08,
@@ -19,7 +22,10 @@ export const keysym = {
   altRight: 0xffea,
 } as const;
 
-/** Sets of keysyms whose lower byte is a character of an older code: the upper byte, and the code's name. */
+/**
+ * Keysym ranges whose low byte is a character in a legacy charset. Maps the high byte to the name of the
+ * charset.
+ */
 const codes: Readonly<Record<number, string>> = {
   1: 'iso-8859-2',
   2: 'iso-8859-3',
@@ -33,8 +39,8 @@ const codes: Readonly<Record<number, string>> = {
 };
 
 /**
- * Where those sets differ from the codes that they come from, and sets that come from none: first keysym, and the
- * characters from there on; a blank stands for none.
+ * Keysyms that deviate from their legacy charset or do not belong to one. Each entry holds the first keysym
+ * and the characters for consecutive keysyms. A space marks a keysym to skip.
  */
 const runs: ReadonlyArray<readonly [number, string]> = [
   [0x47e, '‾'],
@@ -74,11 +80,11 @@ const exceptions = new Map(
   ),
 );
 
-/** The character that a keysym stands for; undefined for keys that write none. */
+/** Returns the code point for a keysym, or undefined if the key does not produce a character. */
 export function codePointOf(key: number): number | undefined {
   if ((key >= 0x20 && key <= 0x7e) || (key >= 0xa0 && key <= 0xff)) return key;
   if (key >= 0x01000100 && key <= 0x0110ffff) return key - 0x01000000;
-  // The keypad's digits and signs are ASCII with another upper byte.
+  // Keypad digits and operators are ASCII codes offset by 0xff80.
   if ((key >= 0xffaa && key <= 0xffb9) || key === 0xffbd) return key - 0xff80;
   const exception = exceptions.get(key);
   if (exception !== undefined) return exception;

@@ -1,13 +1,12 @@
-/** Draws the cells of a terminal into a picture, and of those only the ones that differ from what stands there. */
+/** Renders terminal cells into a framebuffer, redrawing only the cells that have changed. */
 import type { IBufferCell, Terminal } from '@xterm/headless';
 import { cellHeight, cellWidth, type Font } from './font.ts';
 import type { Framebuffer } from './framebuffer.ts';
 import { defaultBackground, defaultForeground, mixed, paletteColour } from './palette.ts';
 
-/** How a cell looks. */
 interface Look {
   readonly chars: string;
-  /** Cells that it takes: 2 for wide characters, 0 for the place behind one. */
+  /** Width in cells. A wide character has width 2, and the placeholder cell after it has width 0. */
   readonly width: number;
   readonly foreground: number;
   readonly background: number;
@@ -27,7 +26,7 @@ interface PaintOptions {
   readonly isMarked: (column: number, row: number) => boolean;
 }
 
-/** Rows of a glyph's 16 that lines are drawn on. */
+/** Pixel row, out of a glyph's 16, on which each line decoration is drawn. */
 const lineRows = { overline: 0, strike: 8, underline: 15 } as const;
 
 export class Painter {
@@ -39,7 +38,7 @@ export class Painter {
     private readonly picture: Framebuffer,
   ) {}
 
-  /** The picture has to be at least as large as the terminal. */
+  /** Renders the visible cells. The framebuffer must be at least as large as the terminal. */
   paint(terminal: Terminal, { cursor, isMarked }: PaintOptions): void {
     if (terminal.cols !== this.#columns) this.#shown.length = 0;
     this.#columns = terminal.cols;
@@ -49,7 +48,7 @@ export class Painter {
       const line = buffer.getLine(buffer.viewportY + row);
       for (let column = 0; column < terminal.cols; column++) {
         if (!line?.getCell(column, cell)) continue;
-        // The cursor on the second half of a wide character is shown on the whole of it.
+        // If the cursor is on either half of a wide character, highlight the whole character.
         const isCursor =
           row === cursor?.row && column <= cursor.column && cursor.column < column + (cell.getWidth() || 1);
         this.#show(column, row, lookOf(cell, isCursor !== isMarked(column, row)));
@@ -62,7 +61,8 @@ export class Painter {
     const before = this.#shown[index];
     if (before && isSame(before, look)) return;
     this.#shown[index] = look;
-    // The place behind a wide character is drawn with it; what it replaces must be drawn again when it goes.
+    // A placeholder cell is drawn as part of the preceding wide character. It is still recorded above, so
+    // that the cell is redrawn when the wide character is replaced.
     if (look.width === 0) return;
     const width = look.width * cellWidth;
     drawCell(this.picture, column * cellWidth, row * cellHeight, look, this.font);
@@ -87,7 +87,10 @@ function lookOf(cell: IBufferCell, reversed: boolean): Look {
   };
 }
 
-/** Bold letters are bright ones: the font has one weight. */
+/**
+ * Returns the foreground color of a cell. Bold text uses the bright colors because the font has only one
+ * weight.
+ */
 function foregroundOf(cell: IBufferCell): number {
   const bold = cell.isBold() !== 0;
   if (cell.isFgDefault()) return bold ? paletteColour(15) : defaultForeground;
@@ -124,7 +127,10 @@ function drawCell(picture: Framebuffer, left: number, top: number, look: Look, f
   }
 }
 
-/** 16 rows of bits, the leftmost pixel highest: the character, what combines with it, and lines. */
+/**
+ * Returns the bitmap of a cell, including combining characters and line decorations. It has 16 rows, with the
+ * leftmost pixel in the most significant bit.
+ */
 function cellRows(look: Look, font: Font): number[] {
   const width = look.width * cellWidth;
   const rows = Array<number>(cellHeight).fill(0);
@@ -140,7 +146,10 @@ function cellRows(look: Look, font: Font): number[] {
   return rows;
 }
 
-/** Characters whose width the font and the terminal see differently: squeezed into one cell, or centred in two. */
+/**
+ * Fits a glyph row to the cell width when the font and the terminal disagree on a character's width. A wide
+ * glyph is squeezed into one cell, and a narrow glyph is centered in two.
+ */
 function fitted(bits: number, from: number, to: number): number {
   if (from === to) return bits;
   if (from < to) return bits << ((to - from) / 2);

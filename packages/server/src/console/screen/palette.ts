@@ -1,9 +1,15 @@
-/** The 256 colours of a terminal, as xterm numbers them: 16 names, a cube of 6 x 6 x 6, 24 greys. 0xRRGGBB. */
+/**
+ * The xterm 256-color palette, which consists of 16 named colors, a 6x6x6 color cube and 24 grays. Colors are
+ * 0xRRGGBB values.
+ */
 
 export const defaultForeground = 0xd0d0d0;
 export const defaultBackground = 0x000000;
 
-/** Black, red, green, yellow, blue, magenta, cyan, white; then the bright ones. All readable on black. */
+/**
+ * Black, red, green, yellow, blue, magenta, cyan and white, followed by their bright variants. The shades are
+ * chosen to be readable on black.
+ */
 const named = [
   ...[0x000000, 0xd03030, 0x30b030, 0xc09020, 0x4878e0, 0xb050c0, 0x20a8b0, 0xd0d0d0],
   ...[0x707070, 0xff6060, 0x70e870, 0xf0d860, 0x80b0ff, 0xe890f0, 0x60e0e8, 0xffffff],
@@ -25,7 +31,7 @@ export function paletteColour(index: number): number {
   return (grey << 16) | (grey << 8) | grey;
 }
 
-/** Half way between two colours. */
+/** Returns the average of two colors. */
 export function mixed(one: number, other: number): number {
   return ((one & 0xfefefe) >> 1) + ((other & 0xfefefe) >> 1);
 }

@@ -1,8 +1,8 @@
-/** Text of a terminal that somebody marks with the mouse: from one cell to another, in the order of reading. */
+/** Tracks the terminal text selected with the mouse, as a range of cells in reading order. */
 import type { Terminal } from '@xterm/headless';
 import type { CellPlace } from './painter.ts';
 
-/** Rows count from the first line of the buffer, the part that has been scrolled away included. */
+/** A text selection. Rows are counted from the first line of the buffer, including the scrollback. */
 export class Selection {
   #anchor: CellPlace | undefined;
   #end: CellPlace | undefined;
@@ -14,7 +14,7 @@ export class Selection {
     this.#end = undefined;
   }
 
-  /** Nothing is marked until the pointer moves to another cell. */
+  /** Starts a selection, which stays empty until the pointer moves to another cell. */
   begin(place: CellPlace): void {
     this.#anchor = place;
     this.#end = undefined;
@@ -36,7 +36,7 @@ export class Selection {
     return behindStart && beforeEnd;
   }
 
-  /** Lines that only the terminal's width has broken are joined. */
+  /** Returns the selected text. Soft-wrapped lines are joined. */
   text(): string {
     const range = this.#range();
     if (!range) return '';

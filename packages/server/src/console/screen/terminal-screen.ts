@@ -1,4 +1,4 @@
-/** A terminal as a picture with keyboard, mouse and clipboard. Clients of the protocol RFB are shown it. */
+/** Presents a terminal to RFB clients as a graphical screen with keyboard, mouse and clipboard support. */
 import { Terminal } from '@xterm/headless';
 import { cellHeight, cellWidth, type Font } from './font.ts';
 import { Framebuffer } from './framebuffer.ts';
@@ -8,15 +8,15 @@ import { type CellPlace, Painter } from './painter.ts';
 import type { Screen } from './rfb/rfb-session.ts';
 import { Selection } from './selection.ts';
 
-/** Sizes (pixels) that a picture can have. */
+/** Minimum and maximum screen size in pixels. */
 const smallestSize = { width: 16, height: 16 };
 const largestSize = { width: 4096, height: 2160 };
 
-/** Lines that can be scrolled back to, and how many a turn of the wheel moves. */
+/** Number of scrollback lines and, below, the number of lines scrolled per mouse wheel step. */
 const scrollback = 1000;
 const wheelLines = 3;
 
-/** Bits of a pointer event. */
+/** Button mask bits of an RFB pointer event. */
 const button = { left: 1, middle: 2, wheelUp: 8, wheelDown: 16 } as const;
 
 interface TerminalScreenOptions {
@@ -24,7 +24,7 @@ interface TerminalScreenOptions {
   readonly width: number;
   readonly height: number;
   readonly font: Font;
-  /** Input for the program behind the terminal. */
+  /** Called with input for the program running in the terminal. */
   readonly onInput: (text: string) => void;
   readonly onResize: (columns: number, rows: number) => void;
 }
@@ -59,7 +59,7 @@ export class TerminalScreen implements Screen {
     options.onResize(this.#terminal.cols, this.#terminal.rows);
   }
 
-  /** Output of the program. Resolves when it has been taken in. */
+  /** Writes program output to the terminal. Resolves once the output has been parsed. */
   write(data: Uint8Array): Promise<void> {
     return new Promise((resolve) => this.#terminal.write(data, resolve));
   }
@@ -96,7 +96,10 @@ export class TerminalScreen implements Screen {
     if (text !== undefined) this.#type(text);
   }
 
-  /** The left button marks text, which is copied; the middle one pastes; the wheel scrolls back. */
+  /**
+   * Handles a pointer event. The left button selects and copies text, the middle button pastes, and the wheel
+   * scrolls.
+   */
   pointer(x: number, y: number, buttons: number): void {
     const pressed = buttons & ~this.#buttons;
     const released = this.#buttons & ~buttons;
@@ -117,7 +120,10 @@ export class TerminalScreen implements Screen {
     this.onChange();
   }
 
-  /** Kept until it is pasted: viewers tell of everything that is copied anywhere. */
+  /**
+   * Stores the clipboard text without pasting it, because viewers send everything that the user copies in any
+   * application.
+   */
   clipboard(text: string): void {
     this.#clipboard = text;
   }
@@ -138,7 +144,10 @@ export class TerminalScreen implements Screen {
     this.onChange();
   }
 
-  /** Where nothing can be scrolled back to, as in editors, the wheel presses cursor keys. */
+  /**
+   * Scrolls the view. On the alternate screen, which editors use and which has no scrollback, sends cursor
+   * keys instead.
+   */
   #scroll(lines: number): void {
     const { buffer, modes } = this.#terminal;
     if (buffer.active.type === 'alternate') {
@@ -149,7 +158,9 @@ export class TerminalScreen implements Screen {
     this.onChange();
   }
 
-  /** Without escape characters, which could end the brackets around it. */
+  /**
+   * Pastes the clipboard. Escape characters are removed because they could terminate a bracketed paste early.
+   */
   #paste(): void {
     const text = this.#clipboard.replace(/\r?\n/g, '\r').replaceAll('\x1b', '');
     if (text === '') return;
@@ -163,7 +174,10 @@ export class TerminalScreen implements Screen {
     return { column, row: row + buffer.active.viewportY };
   }
 
-  /** Mode 25 (DECTCEM) and a reset, which the terminal itself takes note of too. */
+  /**
+   * Tracks cursor visibility by observing mode 25 (DECTCEM) and terminal resets. The handlers return false so
+   * that the terminal also processes the sequences.
+   */
   #followCursorMode(): void {
     const { parser } = this.#terminal;
     for (const [final, shown] of [

@@ -1,8 +1,11 @@
-/** Volumes that are about to be filled: what cannot fit is refused before anything is made. */
+/** Free space check that runs before volumes are allocated and filled. */
 import { noSpace } from '../../storage/images/image-names.ts';
 import type { GuestServices } from './guest-services.ts';
 
-/** `what` begins the message. Rejects with 'no-space'. */
+/**
+ * Throws 'no-space' if the storage has less than `bytes` available. `what` is the subject of the error
+ * message.
+ */
 export async function demandFree(
   { storage }: Pick<GuestServices, 'storage'>,
   name: string,

@@ -1,4 +1,6 @@
-/** What operations that are the same for every kind of guest have to know of one: its keys, its disks, how they are copied. */
+/**
+ * Interface through which shared guest operations access type-specific config keys, disks and copy methods.
+ */
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/driver.ts';
 import type { ConfigProperties, GuestConfigFile } from './config/config-file.ts';
@@ -6,45 +8,59 @@ import type { CopyPlan, FillOptions, NewVolume } from './copy/volume-copy.ts';
 import type { GuestServices } from './guest-services.ts';
 import type { GuestType } from './guest-store.ts';
 
-/** A disk with a volume: of a virtual machine, or the root file system or a mount point of a container. */
+/** A volume-backed disk: a VM disk, or a container's root file system or mount point. */
 export interface GuestDisk {
-  /** `scsi0`, `efidisk0`, `rootfs`, `mp0`, … */
+  /** Config key, such as `scsi0`, `efidisk0`, `rootfs` or `mp0`. */
   readonly key: string;
   readonly volid: string;
 }
 
 export interface GuestKind {
   readonly type: GuestType;
-  /** In messages. */
+  /** Name of the guest type in messages. */
   readonly label: 'VM' | 'CT';
-  /** What a storage has to hold for its disks. */
+  /** Content type that a storage must support to hold this guest type's disks. */
   readonly content: 'images' | 'rootdir';
-  /** Formats of volumes that it can use. */
+  /** Volume formats that this guest type can use. */
   readonly formats: readonly VolumeFormat[];
   readonly unusedKeys: readonly string[];
   isVolumeKey(key: string): boolean;
-  /** The volume of a key; undefined for what is none: discs, folders of the node. */
+  /** Returns the key's volume ID, or undefined for CD-ROMs and host directories. */
   volumeOf(key: string, text: string): string | undefined;
   namesAnywhere(file: GuestConfigFile, volid: string): boolean;
   inSnapshot(file: GuestConfigFile, volid: string): boolean;
-  /** Disks with a volume, unused ones not counted. Throws 'unsupported' for a device, file or folder of the node. */
+  /**
+   * Returns the volume-backed disks, excluding unused ones. Throws 'unsupported' if a disk is a host device,
+   * file or directory.
+   */
   disksOf(properties: ConfigProperties): GuestDisk[];
-  /** The value of a key with another volume; `size` as configurations write it, as before when absent. */
+  /**
+   * Returns the key's value with the volume replaced by `volid`. `size` uses the config format. If omitted,
+   * the size is unchanged.
+   */
   onVolume(key: string, text: string, volid: string, size?: string): string;
   isRunning(paths: DataPaths, vmid: number): boolean;
-  /** Removes what a guest leaves that has ended; safe to repeat. */
+  /** Releases the runtime resources of a guest that has exited. Idempotent. */
   cleanUpAfter(services: GuestServices, vmid: number): Promise<void>;
-  /** Can linked clones be made of a volume of this format: volumes that such a guest can use again? */
+  /** Returns whether a volume of this format supports linked clones that this guest type can use. */
   isLinkable(capabilities: StorageCapabilities, format: VolumeFormat, of: 'base' | 'snapshot'): boolean;
-  /** The format that a copy of a disk gets on a storage; undefined when that holds none that such a guest can use. */
+  /**
+   * Returns the format for a disk copy on a storage, or undefined if the storage supports no format that this
+   * guest type can use.
+   */
   copyFormat(
     disk: { readonly key: string; readonly format: VolumeFormat },
     capabilities: StorageCapabilities,
     wanted: string | undefined,
   ): VolumeFormat | undefined;
-  /** Bytes that an image takes which is to hold what is in a volume without a size: a folder that nothing limits. */
+  /**
+   * Returns the image size in bytes needed to hold the contents of a volume that has no size, that is, a
+   * directory without a limit.
+   */
   roomFor(services: GuestServices, volid: string): Promise<number>;
-  /** Copies a volume that nobody writes to, or the state of its snapshot, into a new one. `vmid`: whose it is going to be. */
+  /**
+   * Copies an idle volume, or one of its snapshots, into a new volume. `vmid` is the owner of the new volume.
+   */
   fill(
     services: GuestServices,
     vmid: number,

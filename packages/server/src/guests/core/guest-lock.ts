@@ -1,10 +1,10 @@
-/** One task at a time works on a guest. */
+/** Per-guest lock that allows only one task at a time to work on a guest. */
 import type { GuestServices } from './guest-services.ts';
 import type { GuestType } from './guest-store.ts';
 
 export interface GuestLockOptions {
   readonly signal: AbortSignal;
-  /** How long another task is waited for (ms); default: see Locks. */
+  /** Maximum time to wait for another task to release the lock. See `Locks` for the default. */
   readonly patience?: number;
 }
 
@@ -19,7 +19,7 @@ export function guestLock<T>(
   return services.locks.with(`${type}-${vmid}`, work, options);
 }
 
-/** Both guests at once; always the lower number first, so that two tasks cannot wait for each other. */
+/** Locks two guests. Always locks the lower VMID first to avoid deadlocks. */
 export function bothLocks<T>(
   services: Pick<GuestServices, 'locks'>,
   type: GuestType,

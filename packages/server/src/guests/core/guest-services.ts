@@ -1,4 +1,4 @@
-/** What the guest layer needs of the rest; `Services` has it all. */
+/** The subset of `Services` that the guest layer depends on. */
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { Logger } from '../../host/log.ts';
@@ -15,14 +15,14 @@ export interface GuestServices {
   readonly log: Logger;
 }
 
-/** How a change is logged and can be taken back; a task's context is one. */
+/** Logging and undo registration for a change. `TaskContext` implements this interface. */
 export interface ChangeContext {
   readonly log: (line: AnyText) => void;
   readonly warn: (line: AnyText) => void;
   undo(name: string, args: Readonly<Record<string, string | number>>): void;
-  /** How far it is, 0..1. */
+  /** Reports progress as a fraction from 0 to 1. */
   progress?(fraction: number, note?: AnyText): void;
-  /** What was changed so far stands: the undos registered until now are forgotten. */
+  /** Commits the changes made so far by discarding the undos registered up to this point. */
   keep?(): void;
   readonly signal: AbortSignal;
 }

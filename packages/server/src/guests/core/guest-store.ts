@@ -1,4 +1,4 @@
-/** Guest documents in the config store: reading, claiming a VMID, compare-and-set changes. */
+/** Access to guest configs in the config store: reads, VMID claims and compare-and-set updates. */
 
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -25,12 +25,12 @@ export function guestPath(type: GuestType, node: string, vmid: number): string {
 
 export const claimPath = (vmid: number): string => `vmlist/${vmid}`;
 
-/** The folder of all guests of a type on a node, as a prefix. */
+/** Returns the path prefix of all guest configs of one type on a node. */
 export function guestPrefix(type: GuestType, node: string): string {
   return `nodes/${node}/${folders[type]}/`;
 }
 
-/** Type, node and VMID of a guest's path; undefined for other documents. */
+/** Extracts the type, node and VMID from a guest config path. Returns undefined for any other path. */
 export function parseGuestPath(path: string): { type: GuestType; node: string; vmid: number } | undefined {
   const match = /^nodes\/([^/]+)\/(qemu-server|lxc)\/([1-9]\d{2,8})\.conf$/.exec(path);
   if (!match) return undefined;
@@ -45,17 +45,23 @@ export interface StoredGuest {
   readonly file: GuestConfigFile;
 }
 
-/** What is known of the guest's backups: backup/guest-state.ts. */
+/** Path of the guest's backup state. See backup/guest-state.ts. */
 export const backupStatePath = (vmid: number): string => `backup-state/${vmid}.json`;
 
-/** Throws 'not-found' with the text that clients match on, 'failed' for a damaged document. */
+/**
+ * Reads a guest config. Throws 'not-found' if it is missing (clients match on the message text) and 'failed'
+ * if it is damaged.
+ */
 export function readGuest(store: ConfigStore, type: GuestType, node: string, vmid: number): StoredGuest {
   const { path, doc } = guestDocument(store, type, node, vmid);
   const file = parseConfigFile(doc.text, path);
   return { vmid, path, revision: doc.revision, digest: configDigest(doc.text), file };
 }
 
-/** The same, but what cannot be read of a damaged document is left out and told: for what must work all the same. */
+/**
+ * Like `readGuest`, but skips invalid lines and reports them in `problems`. For operations that must work
+ * even if the config is damaged.
+ */
 export function salvageGuest(
   store: ConfigStore,
   type: GuestType,
@@ -78,7 +84,7 @@ function guestDocument(store: ConfigStore, type: GuestType, node: string, vmid: 
   return { path, doc };
 }
 
-/** Type and node of the guest that has this VMID anywhere in the cluster. */
+/** Returns the type and node of the guest with this VMID, anywhere in the cluster. */
 export function guestOwner(store: ConfigStore, vmid: number): { type: GuestType; node: string } | undefined {
   const [type, node] = store.get(claimPath(vmid))?.text.trim().split(' ') ?? [];
   return type && node ? { type: type === 'lxc' ? 'lxc' : 'qemu', node } : undefined;
@@ -89,7 +95,10 @@ export function usedVmids(store: ConfigStore): Set<number> {
   return new Set(store.list('vmlist/').map((doc) => Number(doc.path.slice('vmlist/'.length))));
 }
 
-/** Takes a VMID for a new guest, locked while it is made. Exactly one of several callers wins; the others get 'exists'. */
+/**
+ * Claims a VMID by creating a locked, empty config. If several callers race, exactly one wins and the others
+ * get 'exists'.
+ */
 export function claimGuest(
   store: ConfigStore,
   type: GuestType,
@@ -101,7 +110,7 @@ export function claimGuest(
   return placeGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author);
 }
 
-/** Enters a guest with this document, as it stands. Rejects with 'exists' when the VMID is taken. */
+/** Registers a guest with the given config text, stored verbatim. Throws 'exists' if the VMID is taken. */
 export async function placeGuest(
   store: ConfigStore,
   type: GuestType,
@@ -137,7 +146,7 @@ export async function placeGuest(
   }
 }
 
-/** Removes a guest's document and its firewall's, and gives its VMID back. */
+/** Removes a guest's config, firewall config and backup state, and releases its VMID. */
 export async function removeGuest(
   store: ConfigStore,
   type: GuestType,
@@ -157,7 +166,10 @@ export async function removeGuest(
   );
 }
 
-/** Writes a guest's document; 'conflict' when somebody changed it since it was read. Returns it as stored. */
+/**
+ * Writes a guest config and returns the stored guest. Throws 'conflict' if the config has changed since it
+ * was read.
+ */
 export async function writeGuest(
   store: ConfigStore,
   guest: StoredGuest,
@@ -171,7 +183,7 @@ export async function writeGuest(
   return { ...guest, file, revision, digest };
 }
 
-/** Writes the documents of several guests, all or none of them; 'conflict' as in writeGuest. */
+/** Writes the configs of several guests atomically. Throws 'conflict' like `writeGuest`. */
 export async function writeGuests(
   store: ConfigStore,
   changes: readonly { readonly guest: StoredGuest; readonly file: GuestConfigFile }[],
@@ -184,7 +196,7 @@ export async function writeGuests(
   await commitGuests(store, texts, author);
 }
 
-/** Gives the revision that the documents have now. */
+/** Commits the configs and returns their new revision. */
 async function commitGuests(
   store: ConfigStore,
   changes: readonly { readonly guest: StoredGuest; readonly text: string }[],
@@ -202,7 +214,10 @@ async function commitGuests(
   }
 }
 
-/** Reads the document of a guest of this node and writes it changed; the guest's lock keeps others from it meanwhile. */
+/**
+ * Reads, modifies and writes the config of a local guest. Relies on the guest lock to prevent concurrent
+ * changes.
+ */
 export async function changeFile(
   { store, settings }: { readonly store: ConfigStore; readonly settings: { readonly node: string } },
   vmid: number,
@@ -214,13 +229,16 @@ export async function changeFile(
   await writeGuest(store, guest, change(guest.file), author);
 }
 
-/** The document without its lock key. */
+/** Returns the config without its `lock` key. */
 export function unlocked(file: GuestConfigFile): GuestConfigFile {
   const { lock: _lock, ...properties } = file.properties;
   return { ...file, properties };
 }
 
-/** What has locked a guest of this node: `backup`. Undefined when it is free or is no guest of this node. */
+/**
+ * Returns the config lock of a local guest, such as `backup`. Returns undefined if the guest is unlocked or
+ * not on this node.
+ */
 export function lockOf(
   { store, settings }: { readonly store: ConfigStore; readonly settings: { readonly node: string } },
   vmid: number,
@@ -230,7 +248,7 @@ export function lockOf(
   return salvageGuest(store, owner.type, owner.node, vmid).file.properties.lock;
 }
 
-/** Refuses work on a guest that an operation has locked. */
+/** Throws 'locked' if the config has a `lock` key. */
 export function demandUnlocked(properties: ConfigProperties, type: GuestType = 'qemu'): void {
   if (properties.lock) {
     throw new RyokanError(

@@ -1,7 +1,8 @@
 /**
- * Starts of guests under high availability. Another node may take such a guest over at any time, so a start is a
- * transaction that one of two nodes wins, and its process belongs to the guard before it touches a disk: should this node lose
- * the others between two of these steps, the guard kills what has been started.
+ * Starts guests that are under high availability (HA). Another node may take over such a guest at any time,
+ * so each start commits a transaction that only one node can win. The guest's process is then placed under
+ * the HA guard before it touches a disk. If this node loses contact with the cluster between these steps, the
+ * guard kills whatever has been started.
  */
 import { existsSync, mkdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ import { claimPath, type GuestType, readGuest } from './guest-store.ts';
 const resourcesPath = 'ha/resources.cfg';
 const managerStatusPath = 'ha/manager_status';
 
-/** VMIDs of all guests of the cluster that HA looks after. */
+/** Returns the VMID and type of every HA-managed guest in the cluster. */
 export function haGuests(store: Pick<ConfigStore, 'get'>): Map<number, GuestType> {
   if (!readMembers(store) || isDisarmed(store)) return new Map();
   const sections = parseSections(store.get(resourcesPath)?.text ?? '');
@@ -31,7 +32,7 @@ export function haGuests(store: Pick<ConfigStore, 'get'>): Map<number, GuestType
   );
 }
 
-/** Users have switched HA off for the whole cluster, and the nodes have followed. */
+/** Returns whether HA has been disabled cluster-wide and the nodes have finished disarming. */
 function isDisarmed(store: Pick<ConfigStore, 'get'>): boolean {
   const text = store.get(managerStatusPath)?.text;
   if (text === undefined) return false;
@@ -39,13 +40,16 @@ function isDisarmed(store: Pick<ConfigStore, 'get'>): boolean {
 }
 
 /**
- * The epoch of a guest: the revision of `vmlist/VMID`, which every start under HA and every change of its node writes anew. 0: there
- * is no such guest.
+ * Returns the guest's epoch, or 0 if the guest does not exist. The epoch is the revision of `vmlist/VMID`,
+ * which is rewritten on every HA start and whenever the guest changes nodes.
  */
 export const epochOf = (store: Pick<ConfigStore, 'get'>, vmid: number): number =>
   store.get(claimPath(vmid))?.revision ?? 0;
 
-/** Begins a new epoch of a guest of this node. Rejects when another node has taken it over, or without a quorum. */
+/**
+ * Begins a new epoch for a local guest. Throws if another node has taken over the guest or if there is no
+ * quorum.
+ */
 export async function beginEpoch(
   { store, settings }: Pick<GuestServices, 'store' | 'settings'>,
   type: GuestType,
@@ -73,8 +77,9 @@ export async function beginEpoch(
 }
 
 /**
- * What stands before the program of an HA guest; empty for any other guest. `groups`: control groups that it joins. An arriving
- * guest gets its epoch when it belongs to this node.
+ * Prepares the start of an HA guest and returns the command prefix that runs it under the HA guard. Returns
+ * an empty prefix for other guests. `groups` are the cgroups that the process joins. For an incoming
+ * migration, the new epoch begins later, when this node becomes the owner.
  */
 export async function guardedStart(
   services: GuestServices,
@@ -105,7 +110,10 @@ export async function guardedStart(
   return underGuard(services.paths, vmid, groups);
 }
 
-/** A container's first process is in this group until LXC has made those of the container; the guard knows its name. */
+/**
+ * Creates the cgroup that holds a container's first process until LXC has created the container's own
+ * cgroups. The HA guard relies on this cgroup's name.
+ */
 export function containerStartGroup({ settings }: Pick<GuestServices, 'settings'>, vmid: number): string[] {
   const { v1, v2 } = cgroupMounts();
   const mount = v1.freezer ?? v2?.path;
@@ -115,13 +123,13 @@ export function containerStartGroup({ settings }: Pick<GuestServices, 'settings'
   return [folder];
 }
 
-/** Once LXC has moved the processes out of it. */
+/** Removes the start cgroup. Call this after LXC has moved the processes out of it. */
 export function removeStartGroup(groups: readonly string[]): void {
   for (const folder of groups) {
     try {
       if (existsSync(folder)) rmdirSync(folder);
     } catch {
-      // Something is still in it; the next start uses it again.
+      // The cgroup still contains processes. The next start reuses it.
     }
   }
 }

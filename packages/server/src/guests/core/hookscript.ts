@@ -1,9 +1,11 @@
 /**
- * Hook scripts: a snippet that root runs at four moments in the life of a guest, with the arguments `<vmid> <phase>`.
- * What it prints goes into the log of the task; a failing pre-start stops the start, the other phases only warn.
+ * Runs hook scripts. A hook script is a snippet that runs as root in four phases of a guest's lifecycle, with
+ * the arguments `<vmid> <phase>`. Its output goes to the task log. A failure in pre-start aborts the start,
+ * while failures in other phases are only warnings.
  *
- * Snippets can be changed by others than root, through any storage on their folder. So root@pam approves a script by
- * setting the option; each run compares the text with the approved digest, and runs the very bytes that were compared.
+ * Non-root users can modify snippets through any storage that points to the same directory. Scripts therefore
+ * need approval, which root@pam gives by setting the option. Each run checks the script against the approved
+ * digest and executes exactly the bytes that were checked.
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -28,35 +30,35 @@ export interface HookLog {
   readonly signal?: AbortSignal;
 }
 
-/** How long a script may run (ms); what should go on has to put itself into the background. */
+/** Maximum run time of a script. Longer work must run in the background. */
 const hookPatience = 300_000;
 /**
- * How long output is waited for that comes behind the script's end (ms): a process in the background may hold it open.
+ * How long to wait for remaining output after the script exits. A background process may keep the pipes open.
  */
 const outputPatience = 200;
 
 /**
- * Approves the present text of a script. For values that root@pam sets: nobody else may set the option. Rejects with
- * 'parameter' when it could not be run.
+ * Approves the current contents of a script. Called when root@pam sets the option, which no other user may
+ * do. Throws 'parameter' if the script is not runnable.
  */
 export async function approveScript(services: GuestServices, volid: string): Promise<void> {
   const { sha256 } = await readScript(services, volid);
   await approveHookscript(services.store, 'root@pam', volid, { sha256 });
 }
 
-/** The digest of a script's present text; undefined when it cannot be read now. */
+/** Returns the digest of the script's current contents, or undefined if the script cannot be read. */
 export async function scriptDigest(services: GuestServices, volid: string): Promise<string | undefined> {
   const script = await readScript(services, volid).catch(() => undefined);
   return script?.sha256;
 }
 
-/** Before the start; rejects with 'failed' when the script fails. */
+/** Runs the pre-start hook. Throws 'failed' if the script fails. */
 export async function preStart(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
   const volid = hookscriptOf(services, vmid);
   if (volid !== undefined) await runHook(services, vmid, volid, 'pre-start', log);
 }
 
-/** The guest runs from now on, so that a post-stop must follow, whatever ends it. */
+/** Records that the guest is running, so that the post-stop hook runs no matter how the guest exits. */
 export async function scheduleStopHook(services: GuestServices, vmid: number): Promise<void> {
   const volid = hookscriptOf(services, vmid);
   if (volid !== undefined) await writeFile(stopHookFile(services, vmid), volid, { mode: 0o600 });
@@ -70,13 +72,13 @@ export function preStop(services: GuestServices, vmid: number, log: HookLog): Pr
   return tryHook(services, vmid, hookscriptOf(services, vmid), 'pre-stop', log);
 }
 
-/** Once for each time that the guest has run. The caller holds the guest's lock. */
+/** Runs the post-stop hook once per run of the guest. The caller must hold the guest lock. */
 export async function postStop(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
   const hook = stopHookFile(services, vmid);
   const volid = await readFile(hook, 'utf8').catch(() => undefined);
   if (volid === undefined) return;
   await rm(hook, { force: true });
-  // Also for a task that somebody has stopped: the guest has ended all the same.
+  // Omit the abort signal. The guest has exited, so the hook must run even if the task was canceled.
   await tryHook(services, vmid, volid, 'post-stop', {
     log: (line) => log.log(line),
     warn: (line) => log.warn(line),
@@ -84,14 +86,14 @@ export async function postStop(services: GuestServices, vmid: number, log: HookL
 }
 
 function hookscriptOf(services: GuestServices, vmid: number): string | undefined {
-  // A guest whose configuration is damaged can be stopped all the same.
+  // Parse leniently so that a guest with a damaged config can still be stopped.
   const type = typeOf(services, vmid);
   return salvageGuest(services.store, type, services.settings.node, vmid).file.properties.hookscript;
 }
 
 const typeOf = ({ store }: GuestServices, vmid: number) => guestOwner(store, vmid)?.type ?? 'qemu';
 
-/** Names the script that waits for the end of the guest. */
+/** Returns the path of the file that records which script to run when the guest exits. */
 function stopHookFile(services: GuestServices, vmid: number): string {
   const paths = typeOf(services, vmid) === 'lxc' ? lxcRunPaths : qemuRunPaths;
   return paths(services.paths, vmid).hook;
@@ -136,7 +138,7 @@ async function runHook(
   }
 }
 
-/** Throws 'forbidden' with what root has to do. */
+/** Throws 'forbidden', with approval instructions for root, unless the digest is approved. */
 async function demandApproved(
   { store }: GuestServices,
   vmid: number,
@@ -145,7 +147,7 @@ async function demandApproved(
 ): Promise<void> {
   const approval = readApprovals(store)?.hookscripts[volid];
   if (approval?.sha256 === sha256) return;
-  // In use since before approvals, and out of reach when they came.
+  // The script predates approvals and was unreadable during the upgrade, so record its digest now.
   if (approval?.review && approval.sha256 === undefined)
     return approveHookscript(store, 'upgrade', volid, { ...approval, sha256 });
   const tool = guestOwner(store, vmid)?.type === 'lxc' ? 'pct' : 'qm';
@@ -163,8 +165,8 @@ async function demandApproved(
 }
 
 /**
- * Runs a script that belongs to no guest, with these arguments and variables. Rejects when root@pam has not approved
- * its present text, and when it fails.
+ * Runs a script that is not tied to a guest, with the given arguments and environment variables. Throws if
+ * root@pam has not approved its current contents or if the script fails.
  */
 export async function runApprovedScript(
   services: GuestServices,
@@ -194,11 +196,11 @@ export async function runApprovedScript(
 
 interface Script {
   readonly text: Buffer;
-  /** SHA-256, hex. */
+  /** Hex SHA-256 of `text`. */
   readonly sha256: string;
 }
 
-/** Rejects with 'parameter' for what cannot be run. */
+/** Reads a script. Throws 'parameter' if it is not a runnable snippet. */
 async function readScript(services: GuestServices, volid: string): Promise<Script> {
   const wrong = (problem: Text) =>
     new RyokanError(
@@ -219,7 +221,10 @@ async function readScript(services: GuestServices, volid: string): Promise<Scrip
   return { text, sha256: createHash('sha256').update(text).digest('hex') };
 }
 
-/** A copy that only root can change. It stays: what the script has put into the background may go on reading it. */
+/**
+ * Writes a copy of the script that only root can modify, and returns its path. The copy is not removed,
+ * because the script's background processes may still be reading it.
+ */
 async function placeScript({ paths }: GuestServices, volid: string, script: Script): Promise<string> {
   const all = join(paths.run, 'hookscripts');
   const folder = join(all, script.sha256);
@@ -230,7 +235,7 @@ async function placeScript({ paths }: GuestServices, volid: string, script: Scri
   return path;
 }
 
-/** Undefined when it ended well, else what went wrong. */
+/** Runs a script. Resolves to undefined on success, or to a description of the failure. */
 function runScript(
   path: string,
   args: readonly string[],

@@ -1,12 +1,12 @@
 /**
- * Disks that an earlier guest has left under its VMID. The next guest of that number would own them, so the number is not
- * free while they are there.
+ * Finds disks that an earlier guest left behind under its VMID. A new guest with that VMID would own them, so
+ * the VMID is not free while they exist.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StorageManager, Volume } from '../../storage/manager.ts';
 import { isOn } from '../../storage/storage-config.ts';
 
-/** A storage that is silent for so long (ms) is left out: guests are created without it. */
+/** A storage that does not respond within this time is skipped, so that it cannot block guest creation. */
 const storagePatience = 5000;
 
 export async function leftoverVolumes(

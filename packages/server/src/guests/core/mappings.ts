@@ -1,6 +1,6 @@
 /**
- * Resource mappings of the cluster (mapping/pci.cfg, usb.cfg, directory.cfg): what a name means on a node, and whether
- * the node's hardware still is what the mapping says.
+ * Cluster resource mappings (mapping/pci.cfg, usb.cfg, directory.cfg). Resolves a mapping name on a node and
+ * checks that the node's hardware still matches the mapping.
  */
 
 import { statSync } from 'node:fs';
@@ -33,7 +33,7 @@ export function mappings(store: ConfigStore, kind: MappingKind): Section[] {
   return parseSections(store.get(mappingPath[kind])?.text ?? '');
 }
 
-/** Throws 'not-found'. */
+/** Returns a mapping by ID, or throws 'not-found'. */
 export function requireMapping(store: ConfigStore, kind: MappingKind, id: string): Section {
   const found = mappings(store, kind).find((one) => one.id === id);
   if (!found) {
@@ -62,7 +62,7 @@ export interface MappingProblem {
   readonly texts?: TextsByProperty;
 }
 
-/** What keeps a guest from using the mapping on this node. */
+/** Returns the problems that prevent a guest from using the mapping on this node. */
 export function mappingProblems(
   kind: MappingKind,
   section: Section,
@@ -136,8 +136,8 @@ export function dirProblems({ path }: DirMap): AnyText[] {
 }
 
 /**
- * Refuses entries that contradict each other: a directory is one on each node, while several devices of a node are
- * alternatives. Throws 'parameter'.
+ * Throws 'parameter' if the entries are empty or conflict. A directory mapping allows only one entry per
+ * node, whereas multiple devices on a node are alternatives.
  */
 export function demandConsistent(kind: MappingKind, map: readonly string[]): void {
   if (map.length === 0)

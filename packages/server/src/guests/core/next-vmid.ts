@@ -1,4 +1,4 @@
-/** Free VMIDs: which comes next, and one for a guest that is made now. */
+/** Finds free VMIDs and assigns them to new guests. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,7 +11,7 @@ import { leftoverVolumes } from './leftover-volumes.ts';
 const firstVmid = 100;
 const lastVmid = 999_999_999;
 
-/** The lowest free VMID in the range that the option `next-id` sets. */
+/** Returns the lowest free VMID in the range of the `next-id` option. */
 export function nextVmid(used: ReadonlySet<number>, range: string | undefined): number {
   const bound = (name: string, fallback: number) =>
     Number(new RegExp(`${name}=(\\d+)`).exec(range ?? '')?.[1] ?? fallback);
@@ -24,7 +24,7 @@ export function nextVmid(used: ReadonlySet<number>, range: string | undefined): 
   );
 }
 
-/** The lowest free VMID that no earlier guest has left disks under. */
+/** Returns the lowest free VMID that has no leftover disks from an earlier guest. */
 export async function unusedVmid(
   { store, storage }: VmidServices,
   used: ReadonlySet<number> = usedVmids(store),
@@ -42,23 +42,24 @@ export interface VmidServices {
   readonly storage: Pick<StorageManager, 'configs' | 'list'>;
 }
 
-/** Chooses VMIDs for callers that leave it to the server. */
+/** Chooses a VMID for requests that do not specify one. */
 export class VmidAssigner {
-  /** Chosen and not yet in the store: two callers at once do not try the same one. */
+  /** VMIDs that have been chosen but not stored yet, so that concurrent callers do not try the same one. */
   readonly #tried = new Set<number>();
 
   constructor(private readonly services: VmidServices) {}
 
   /**
-   * Calls `attempt` with a free VMID, again with another one when somebody else (on another node) took it first. `attempt`
-   * claims it in a transaction and rejects with 'exists' and the VMID as context when it is taken.
+   * Calls `attempt` with a free VMID, and retries with another one if a different node claimed it first.
+   * `attempt` must claim the VMID in a transaction and, if it is taken, reject with 'exists' and the VMID in
+   * the error context.
    */
   async assign<Result>(attempt: (vmid: number) => Promise<Result>): Promise<Result> {
     const taken = new Set<number>();
     for (;;) {
       const used = new Set([...usedVmids(this.services.store), ...this.#tried, ...taken]);
       const vmid = await unusedVmid(this.services, used);
-      // Somebody else has chosen it while the storages were searched.
+      // A concurrent caller chose this VMID while the storages were being searched.
       if (this.#tried.has(vmid)) continue;
       this.#tried.add(vmid);
       try {

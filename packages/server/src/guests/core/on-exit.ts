@@ -1,4 +1,4 @@
-/** What is done when a guest has ended, by a task or by itself. */
+/** Cleanup after a guest exits, whether a task stopped it or it exited on its own. */
 
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
@@ -7,7 +7,10 @@ import type { GuestKind } from './guest-kind.ts';
 import type { GuestServices } from './guest-services.ts';
 import { type HookLog, postStop } from './hookscript.ts';
 
-/** Removes what the guest has left and runs the hook script. The caller holds its lock; safe to repeat. */
+/**
+ * Releases the guest's runtime resources and runs the post-stop hook. Idempotent. The caller must hold the
+ * guest lock.
+ */
 export async function guestEnded(
   services: GuestServices,
   kind: GuestKind,
@@ -15,12 +18,16 @@ export async function guestEnded(
   log: HookLog,
 ): Promise<void> {
   await kind.cleanUpAfter(services, vmid);
-  // Rules without a network device harm nobody, so that what keeps them from going does not keep the guest from ending.
+  // Leftover firewall rules are harmless without a network device, so a failure to remove them is only a
+  // warning.
   await guardGuest(services, vmid, []).catch((error: unknown) => log.warn(messageOf(error)));
   await postStop(services, vmid, log);
 }
 
-/** For an end that no task is at work on. The caller holds no lock. `patience`: how long that is waited for (ms). */
+/**
+ * Handles a guest exit that happened outside a task. Acquires the guest lock, waiting up to `lockTimeoutMs`,
+ * so the caller must not hold it.
+ */
 export async function endedOutsideTask(
   services: GuestServices,
   kind: GuestKind,

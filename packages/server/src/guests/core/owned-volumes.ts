@@ -1,4 +1,4 @@
-/** The volumes that guests have on the storages. */
+/** Finds and removes the storage volumes that belong to a guest. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -8,7 +8,10 @@ import type { ConfigProperties } from './config/config-file.ts';
 import type { GuestKind } from './guest-kind.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 
-/** All that belong to a guest, on every storage that can be searched; the others are a warning. */
+/**
+ * Returns all volumes that a guest owns across all storages. Logs a warning for each storage that cannot be
+ * listed.
+ */
 export async function volumesOfGuest(
   { storage }: Pick<GuestServices, 'storage'>,
   { content }: Pick<GuestKind, 'content'>,
@@ -27,7 +30,7 @@ export async function volumesOfGuest(
   return found;
 }
 
-/** The storages of the volumes that a configuration names. */
+/** Returns the IDs of the storages that hold the volumes referenced by a config. */
 export function storagesIn(
   properties: ConfigProperties,
   { isVolumeKey, volumeOf }: Pick<GuestKind, 'isVolumeKey' | 'volumeOf'>,
@@ -51,7 +54,7 @@ export async function volumeExists(
   }
 }
 
-/** Removes a volume; false when it was gone already. */
+/** Removes a volume. Returns false if it did not exist. */
 export async function removeIfThere(
   services: Pick<GuestServices, 'storage'>,
   volid: string,

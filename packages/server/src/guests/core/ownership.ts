@@ -1,6 +1,6 @@
 /**
- * Which node a guest belongs to: its document's path says so, and `vmlist/<vmid>` for the whole cluster. Both change in one
- * transaction, so a guest always belongs to exactly one node.
+ * Tracks which node owns a guest. The owner is recorded in the path of the guest's config and in the
+ * cluster-wide `vmlist/<vmid>`. Both change in one transaction, so a guest always has exactly one owner.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -16,7 +16,10 @@ export interface Handover {
   readonly to: string;
 }
 
-/** Gives a guest to another node, its document changed by `edit`. Rejects with 'conflict' when somebody changes it meanwhile. */
+/**
+ * Transfers a guest to another node and applies `edit` to its config. Rejects with 'conflict' on a concurrent
+ * modification.
+ */
 export async function handOver(
   store: ConfigStore,
   { type, vmid, from, to }: Handover,

@@ -1,6 +1,7 @@
 /**
- * The last steps of a guest's removal. Volumes go first, the document last. Once the first volume is gone, nobody can have
- * the guest back: a removal that breaks off after that is completed, by the daemon when its worker has died.
+ * Performs the final steps of removing a guest, deleting its volumes first and its config last. Once the
+ * first volume is gone the guest cannot be restored, so a removal that is interrupted after that point is
+ * completed instead of rolled back. The daemon does this if the worker has died.
  */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -16,7 +17,10 @@ import { guestOwner, removeGuest, writeGuest } from './guest-store.ts';
 import { removeIfThere, volumeExists } from './owned-volumes.ts';
 import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 
-/** A guest that is being removed: `{ vmid, volumes }`, the ids of its volumes, a line each. */
+/**
+ * Undo step for a guest removal. Arguments: `{ vmid, volumes }`, where `volumes` is a newline-separated list
+ * of volume IDs.
+ */
 export const settleRemovalUndo = 'guest.settle-removal';
 
 export function removalUndos(undos: UndoTable, services: GuestServices): void {
@@ -27,7 +31,10 @@ export function removalUndos(undos: UndoTable, services: GuestServices): void {
   });
 }
 
-/** Removes the volumes of a guest and then the guest. The caller holds its lock and has checked that it may go. */
+/**
+ * Removes a guest's volumes and then the guest. The caller must hold the guest lock and must have checked
+ * that the removal is allowed.
+ */
 export async function removeWithVolumes(
   services: GuestServices,
   kind: GuestKind,
@@ -55,9 +62,9 @@ async function settleRemoval(
   if (!guestOwner(services.store, vmid)) return;
   assertNotMoved(services, vmid);
   const gone: string[] = [];
-  // A storage that does not answer has not lost anything.
+  // If a storage is unreachable, assume that the volume still exists.
   for (const volid of volumes) if (!(await volumeExists(services, volid).catch(() => true))) gone.push(volid);
-  // Nothing has happened yet: the guest is whole.
+  // No volume has been removed yet, so the guest is intact.
   if (gone.length === 0) return;
   try {
     for (const volid of volumes) {
@@ -78,7 +85,7 @@ async function settleRemoval(
   await removeGuest(services.store, kind.type, services.settings.node, vmid, 'undo');
 }
 
-/** Takes volumes that are gone out of the configuration, so that the guest shows what it still has. */
+/** Drops removed volumes from the config, so that it lists only the remaining disks. */
 async function forget(
   services: GuestServices,
   kind: GuestKind,

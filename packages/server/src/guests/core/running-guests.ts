@@ -1,12 +1,12 @@
-/** Running guests of every kind, for those who list and measure them. */
+/** Provides a common view of running VMs and containers for listings and metrics. */
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../host/process/pidfile.ts';
 
-/** What a guest has used since its start. */
+/** Resource usage of a guest since it started. */
 export interface GuestReading {
   /** CPU time in ticks. */
   readonly ticks: number;
-  /** Bytes of the node's memory, and of its swap where that is known. */
+  /** Host memory usage in bytes. `swap` is the swap usage, if known. */
   readonly memory: number;
   readonly swap?: number;
   /** Bytes read from and written to disks. */
@@ -16,26 +16,28 @@ export interface GuestReading {
 
 export interface RunningGuest {
   readonly vmid: number;
-  /** The QEMU of a VM, the init of a container. */
+  /** The QEMU process of a VM, or the init process of a container. */
   readonly process: ProcessId;
-  /** What QEMU says of itself; undefined as long as it has not answered, and for containers. */
+  /** Run state reported by QEMU. Undefined for containers, and for VMs until QEMU has responded. */
   readonly watch?: { readonly qmpstatus: string | undefined } | undefined;
-  /** Does a container stand still? Looked up each time. */
+  /** Returns true if the container is frozen. The result is not cached. */
   readonly frozen?: () => boolean;
-  /** LXC's monitor of a container. */
+  /** PID of a container's LXC monitor process. */
   readonly monitorPid?: number;
-  /** How a guest that is more than one process is measured. */
+  /** Reads the resource usage of a guest that consists of more than one process. */
   readonly reading?: () => GuestReading;
 }
 
 export interface GuestMonitor {
   get(vmid: number): RunningGuest | undefined;
   all(): IterableIterator<RunningGuest>;
-  /** What keeps a guest from working, or how it ended when nobody had ended it; with what to do. */
+  /**
+   * Returns an actionable message about a problem with a running guest, or about the crash of a stopped one.
+   */
   warning(vmid: number): AnyText | undefined;
 }
 
-/** Several monitors as one; a VMID is known to one of them at most. */
+/** Combines several monitors into one. Each VMID belongs to at most one of them. */
 export class AllGuests implements GuestMonitor {
   constructor(private readonly monitors: readonly GuestMonitor[]) {}
 

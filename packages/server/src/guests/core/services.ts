@@ -1,4 +1,4 @@
-/** What handlers can reach. `daemon/composition.ts` builds it for the daemon and for a worker. */
+/** Services available to API handlers. `daemon/composition.ts` builds them for the daemon and for workers. */
 import type { AccessControl } from '../../access/access-control.ts';
 import type { Membership } from '../../cluster/membership.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -14,7 +14,7 @@ export interface Services {
   readonly settings: NodeSettings;
   readonly paths: DataPaths;
   readonly store: ConfigStore;
-  /** This node's part in a cluster. */
+  /** Cluster membership of this node. */
   readonly membership: Membership;
   readonly access: AccessControl;
   readonly storage: StorageManager;

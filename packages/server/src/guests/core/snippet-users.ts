@@ -1,4 +1,4 @@
-/** Which guests use a snippet: changing its text changes them. */
+/** Finds the guests that use a snippet and would therefore be affected by editing it. */
 import { realFolder } from '../../storage/allowed-directories.ts';
 import type { GuestServices } from './guest-services.ts';
 
@@ -8,15 +8,15 @@ export interface SnippetUser {
 }
 
 /**
- * Guests that name the snippet, now or in a snapshot, by this storage or by another one on the same folder. The snippet
- * need not exist yet.
+ * Returns the guests that reference the snippet in their current config or in a snapshot, including through
+ * another storage that uses the same directory. The snippet does not have to exist yet.
  */
 export async function usersOfSnippet(
   { store, storage }: Pick<GuestServices, 'store' | 'storage'>,
   volid: string,
 ): Promise<SnippetUser[]> {
   const place = async (one: string) => {
-    // Nobody reads what is on a storage that is gone.
+    // A snippet on a storage that no longer exists cannot be read, so ignore the error.
     const path = await storage.path(one).catch(() => undefined);
     return path === undefined ? undefined : realFolder(path);
   };
@@ -26,7 +26,7 @@ export async function usersOfSnippet(
     const vmid = Number(/\/(?:qemu-server|lxc)\/(\d+)\.conf$/.exec(path)?.[1]);
     if (Number.isNaN(vmid)) continue;
     for (const [, key, value = ''] of text.matchAll(/^(hookscript|cicustom):\s*(\S+)/gm)) {
-      // `user=local:snippets/a.yaml,network=local:snippets/b.yaml`
+      // Example: `user=local:snippets/a.yaml,network=local:snippets/b.yaml`
       for (const part of value.split(',')) {
         const name = part.slice(part.indexOf('=') + 1);
         if (name !== volid && (wanted === undefined || (await place(name)) !== wanted)) continue;

@@ -44,7 +44,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 test('without a quorum a guest starts that only this node can run', async () => {
   await start();
-  // Those of other guests do not count.
+  // HA and replication entries of other guests must not match.
   await write('ha/resources.cfg', 'vm: 1000\n\tstate started\n');
   await write('replication.cfg', 'local: 1000-0\n\ttarget pve2\n');
   await start();

@@ -1,7 +1,8 @@
 /**
- * Starts while the cluster has no quorum. This node cannot know then whether the others have taken a guest over, and two
- * running copies destroy a disk that both write to. A guest that only this node can run starts; any other needs a person who
- * knows that it runs nowhere else.
+ * Handles guest starts while the cluster has no quorum. In that state, this node cannot know whether another
+ * node has taken over a guest, and two running instances would corrupt a disk that both write to. A guest
+ * that only this node can run starts normally. For any other guest, the user must confirm that it is not
+ * running elsewhere.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -11,7 +12,10 @@ import type { GuestKind } from './guest-kind.ts';
 import type { GuestServices } from './guest-services.ts';
 import { readGuest, type StoredGuest, writeGuest } from './guest-store.ts';
 
-/** Rejects with 'state' when the guest may run on another node. `confirmed`: a person has said that it does not. */
+/**
+ * Throws 'state' if there is no quorum and the guest may be running on another node. `confirmed` means that
+ * the user has ruled this out.
+ */
 export async function demandOnlyCopy(
   services: GuestServices,
   kind: GuestKind,
@@ -30,7 +34,7 @@ export async function demandOnlyCopy(
   );
 }
 
-/** What would let another node run this guest. */
+/** Returns the reason why another node could run this guest, or undefined if there is none. */
 async function riskOf(
   { store, settings, storage }: GuestServices,
   kind: GuestKind,
@@ -51,8 +55,8 @@ async function riskOf(
 }
 
 /**
- * Stores what a start has changed of a guest's document, such as pending changes. Without a quorum the guest starts as it was,
- * and they wait for the next start.
+ * Stores config changes made during a start, such as applied pending changes. Without quorum, the guest
+ * starts with its old config and the changes remain pending.
  */
 export async function storeForStart(
   { store }: GuestServices,

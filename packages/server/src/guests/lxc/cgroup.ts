@@ -1,4 +1,7 @@
-/** A container's control group: its limits while it runs, and what it uses. Version 1, version 2 or both mounted. */
+/**
+ * Manages the cgroup of a running container: limits, resource usage and freezing. Supports cgroup v1, v2 and
+ * hybrid hierarchies.
+ */
 
 import { existsSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,58 +11,68 @@ import { msg } from '@ryokan/api/text.ts';
 import { errorCode, readTextIfPresent } from '../../host/files.ts';
 import { type CgroupMounts, cgroupMounts } from '../../host/process/cgroup.ts';
 
-/** How long the last processes of a container may take to end (ms), and between two looks: version 1 has no event. */
+/**
+ * Timeout for a container's last processes to exit. Polling is needed because cgroup v1 has no event for
+ * this.
+ */
 const patience = 5000;
 const pause = 20;
-/** How long the kernel may take to hold every process (ms): one that waits for a disk stops when that answers. */
+/**
+ * Timeout for the kernel to freeze all processes. A process that is blocked on disk I/O freezes only when the
+ * I/O completes.
+ */
 const freezePatience = 30_000;
 
 export interface ContainerUse {
-  /** CPU time since its start, in microseconds. */
+  /** CPU time since the container started, in microseconds. */
   readonly cpuMicroseconds: number;
-  /** Bytes, without files that the kernel keeps for the case that they are read again. */
+  /** Memory in bytes, excluding inactive page cache. */
   readonly memory: number;
   readonly swap: number;
-  /** Bytes read and written on block devices. */
+  /** Bytes read from and written to block devices. */
   readonly read: number;
   readonly written: number;
 }
 
-/** The kernel's freezer: admin-guide/cgroup-v1/freezer-subsystem, admin-guide/cgroup-v2. */
+/** The kernel's cgroup freezer. See admin-guide/cgroup-v1/freezer-subsystem and admin-guide/cgroup-v2. */
 export interface Freezer {
-  /** The file that takes the words, and says which one was the last. */
+  /**
+   * Control file to which the `freeze` and `thaw` values are written. Reading it returns the last requested
+   * state.
+   */
   readonly path: string;
   readonly freeze: string;
   readonly thaw: string;
-  /** Does every process stand still? */
+  /** Returns whether all processes are frozen. */
   held(): boolean;
 }
 
 export interface ContainerCgroup {
-  /** Name below each hierarchy. */
+  /** Path of the cgroup, relative to the root of each hierarchy. */
   readonly name: string;
   readonly version: 1 | 2;
   readonly countsSwap: boolean;
   use(): ContainerUse;
-  /** Undefined where no hierarchy has one. */
+  /** Undefined if no mounted hierarchy provides a freezer. */
   readonly freezer: Freezer | undefined;
-  /** Are all its processes held? */
+  /** Returns whether all processes of the container are frozen. */
   frozen(): boolean;
   /**
-   * Holds all its processes. Rejects when it is aborted, or when not every process could be held in time: some may
-   * be then, until `thaw`.
+   * Freezes all processes. Rejects on abort or timeout, in which case some processes may stay frozen until
+   * `thaw` is called.
    */
   freeze(signal: AbortSignal): Promise<void>;
-  /** No error when it does not stand still, or is not there. */
+  /** Thaws the cgroup. Does nothing if it is not frozen or does not exist. */
   thaw(): void;
   /**
-   * Removes the group in every hierarchy; no error when it is not there. Its last processes may still be ending: they
-   * are thawed, as a frozen one does not die, a while is waited for them, and what they hold longer stays.
+   * Removes the cgroup from every hierarchy, if it exists. Thaws it first, because frozen processes cannot
+   * die, then waits briefly for remaining processes to exit. A cgroup that is still in use after that is left
+   * in place.
    */
   remove(): Promise<void>;
 }
 
-/** `parent`: the group of the node, see host/process/cgroup-name.ts. */
+/** Returns the cgroup of a container. `parent` is the node's cgroup (see host/process/cgroup-name.ts). */
 export function containerCgroup(vmid: number, parent: string): ContainerCgroup {
   const name = join(parent, String(vmid));
   const { v1, v2 } = cgroupMounts();
@@ -92,7 +105,7 @@ export function containerCgroup(vmid: number, parent: string): ContainerCgroup {
   };
 }
 
-/** Where both versions are mounted, that of version 1 when there is one: LXC takes the same. */
+/** Returns the cgroup's freezer. Prefers the v1 freezer if both versions are mounted, as LXC does. */
 function freezerOf({ v1, v2 }: CgroupMounts, name: string): Freezer | undefined {
   const says = (path: string, pattern: RegExp) => () => pattern.test(readTextIfPresent(path) ?? '');
   if (v1.freezer !== undefined) {
@@ -163,7 +176,10 @@ const statValue = (text: string | undefined, name: string): number =>
 const sumOf = (text: string | undefined, pattern: RegExp): number =>
   [...(text ?? '').matchAll(pattern)].reduce((sum, match) => sum + Number(match[1]), 0);
 
-/** Every mounted hierarchy, also those without a controller: LXC makes its groups in all of them. */
+/**
+ * Returns all mounted hierarchies, including those without a controller, because LXC creates cgroups in all
+ * of them.
+ */
 function hierarchies(): string[] {
   return (readTextIfPresent('/proc/self/mountinfo') ?? '')
     .split('\n')
@@ -171,7 +187,7 @@ function hierarchies(): string[] {
     .map((line) => line.split(' ')[4] ?? '');
 }
 
-/** False when a process in it has not ended yet. */
+/** Removes a cgroup and its children. Returns false if it still contains a process. */
 function removeTree(folder: string): boolean {
   if (!existsSync(folder)) return true;
   for (const entry of readdirSync(folder, { withFileTypes: true })) {

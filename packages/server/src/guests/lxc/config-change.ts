@@ -1,9 +1,15 @@
-/** What a call changes in a container's configuration; the rules of all guests are in guests/core/config/config-change.ts. */
+/**
+ * Applies API requests to a container config. See guests/core/config/config-change.ts for the rules shared by
+ * all guest types.
+ */
 import { lxcConfigFields, lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { type ConfigChange, configChanges, readChange } from '../core/config/config-change.ts';
 import { salvageVolume, volumeKind } from './volumes/volume-value.ts';
 
-/** Keys that hold at once, also while the container runs: it does not see them, or not before its next start. */
+/**
+ * Keys that are never pending, because they do not affect the running container or are only read at its next
+ * start.
+ */
 const immediate: ReadonlySet<string> = new Set(
   'description tags onboot startup protection lock hookscript cmode debug'.split(' '),
 );
@@ -12,11 +18,11 @@ const volumeKeys: ReadonlySet<string> = new Set([...lxcVolumeKeys, ...lxcUnusedK
 
 export const isVolumeKey = (key: string): boolean => volumeKeys.has(key);
 
-/** Collects the change from a call's parameters. */
+/** Builds a container `ConfigChange` from request parameters. */
 export const changeOf = (params: Readonly<Record<string, unknown>>): ConfigChange =>
   readChange({ fields: lxcConfigFields }, params);
 
-/** The volume of a mount point; undefined for folders and devices of the node. */
+/** Returns the volume of a mount point, or undefined for host directories and devices. */
 export function volumeOf(key: string, text: string): string | undefined {
   const value = salvageVolume(key, text);
   return value && volumeKind(value) === 'volume' ? value.volume : undefined;

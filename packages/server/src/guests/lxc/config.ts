@@ -1,4 +1,4 @@
-/** From the text values of a container's document to a typed LxcConfig. */
+/** Converts the string values of a container config to a typed `LxcConfig`. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { featureFields, type LxcConfig, lxcStoredFields } from '@ryokan/api/schema/lxc-config.ts';
@@ -12,17 +12,20 @@ export type { LxcConfig };
 
 const schemas = lxcStoredFields as unknown as Readonly<Record<string, TSchema>>;
 
-/** Reads text values; see readValues. */
+/** Converts string values and reports the invalid ones. See `readValues`. */
 export function readLxcConfig(properties: ConfigProperties): ConfigReading<LxcConfig> {
   return readValues<LxcConfig>(schemas, properties);
 }
 
-/** The same, but a bad value is RyokanError 'parameter' with all of them: for starting the container. */
+/**
+ * Like `readLxcConfig`, but throws RyokanError 'parameter' listing all invalid values. Used when starting the
+ * container.
+ */
 export function requireLxcConfig(properties: ConfigProperties, vmid: number): LxcConfig {
   return requireValid(readLxcConfig(properties), vmid, `CT ${vmid}`);
 }
 
-/** The fields of a property string; RyokanError 'parameter' names the key when the text is wrong. */
+/** Parses a property string. Throws RyokanError 'parameter' with the key if the string is invalid. */
 export function fieldsOfKey<T extends TObject>(fields: T, key: string, text: string): Static<T> {
   try {
     return parsePropertyString(fields, text);
@@ -38,16 +41,16 @@ export function fieldsOfKey<T extends TObject>(fields: T, key: string, text: str
   }
 }
 
-/** What it may do beyond the ordinary. */
+/** Returns the parsed `features` option. */
 export function featuresOf(config: LxcConfig): Static<typeof featureFields> {
   return config.features === undefined ? {} : fieldsOfKey(featureFields, 'features', config.features);
 }
 
-/** The property string schema of a key; undefined for plain values. */
+/** Returns the property string schema of a key, or undefined for plain values. */
 export function fieldsOf(key: string): TObject | undefined {
   const schema = Object.hasOwn(schemas, key) ? schemas[key] : undefined;
   return schema ? propertyStringFields(schema) : undefined;
 }
 
-/** Name of a container that has none. */
+/** Returns the host name for a container that does not configure one. */
 export const defaultHostname = (vmid: number): string => `CT${vmid}`;

@@ -1,7 +1,7 @@
 /**
- * DHCP for network devices with `host-managed=1` and `ip=dhcp`. Nothing in such a container asks for an address, an
- * application container has no programs for that, so a client of the node does, in the container's network. It lives as
- * long as the container: busybox's udhcpc, which calls a script for each lease.
+ * DHCP for network devices with `host-managed=1` and `ip=dhcp`. An application container has no DHCP client
+ * of its own, so the host runs busybox's udhcpc in the container's network namespace. The client runs as long
+ * as the container and calls a script for each lease.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,8 +21,9 @@ import { lxcRunPaths } from './run-paths.ts';
 const busybox = '/usr/bin/busybox';
 
 /**
- * Applies a lease: address, gateway, DNS servers. It runs in the container's network but with the node's files; only
- * for /etc/resolv.conf it enters the container, as its root, so that a link there leads nowhere else.
+ * Script that applies a lease's address, gateway and DNS servers. It runs in the container's network
+ * namespace but sees the host's file system. To write /etc/resolv.conf, it enters the container as the
+ * container's root user, so that a symlink there cannot point at a host file.
  */
 const leaseScript = String.raw`#!/usr/bin/perl
 use strict;
@@ -58,7 +59,7 @@ print $file $text;
 const pidFile = (paths: DataPaths, vmid: number, key: string): string =>
   join(lxcRunPaths(paths, vmid).folder, `dhcp-${key}.pid`);
 
-/** Starts the clients that a container needs. It runs. */
+/** Starts the DHCP clients for a running container. */
 export function startDhcpClients(
   services: GuestServices,
   vmid: number,
@@ -77,7 +78,10 @@ export interface DhcpDevice {
   readonly config: Pick<LxcConfig, 'hostname' | 'nameserver'>;
 }
 
-/** Nothing happens for a device that does not need one, or has one. */
+/**
+ * Starts the DHCP client for one device, unless the device does not need one or its client is already
+ * running.
+ */
 export function startDhcpClient(
   { paths }: GuestServices,
   vmid: number,
@@ -103,7 +107,7 @@ export function startDhcpClient(
     env: {
       PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
       RYOKAN_SETNS: String(systemCalls().setns),
-      // With DNS servers in the configuration those of the lease do not count.
+      // DNS servers in the config take precedence over those in the lease.
       ...(config.nameserver === undefined ? { RYOKAN_INIT: String(init.pid) } : {}),
     },
   });
@@ -124,7 +128,7 @@ export function stopDhcpClient(paths: DataPaths, vmid: number, key: string): voi
   rmSync(file, { force: true });
 }
 
-/** No error when there are none. */
+/** Stops all of the container's DHCP clients, if there are any. */
 export function stopDhcpClients(paths: DataPaths, vmid: number): void {
   const { folder } = lxcRunPaths(paths, vmid);
   if (!existsSync(folder)) return;

@@ -1,4 +1,7 @@
-/** What the storages of a container's volumes allow, by the same checks that the operations make. */
+/**
+ * Reports which features the storages of a container's volumes support, using the same checks as the
+ * operations themselves.
+ */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
@@ -11,7 +14,10 @@ import { demandContainerSnapshots } from './snapshot/operations.ts';
 
 export type ContainerFeature = 'snapshot' | 'clone' | 'copy';
 
-/** Undefined when all its volumes can; else which cannot, and what would help. `snapname`: for the state of that one. */
+/**
+ * Returns undefined if all volumes support the feature, or else a message that names the volume and a remedy.
+ * With `snapname`, checks that snapshot instead of the current state.
+ */
 export async function missingFeature(
   services: GuestServices,
   vmid: number,

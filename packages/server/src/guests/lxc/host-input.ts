@@ -1,50 +1,56 @@
-/** What the node has prepared for a container that starts: together with its configuration it gives LXC's text. */
+/**
+ * Host resources prepared for a container start. The LXC config is generated from these and the container
+ * config.
+ */
 import type { IdRange } from '../../host/process/user-namespace.ts';
 
-/** Folder of a container's own mounts. It is there on the node and empty; each container sees its own mounts in it. */
+/**
+ * Staging directory for a container's mounts. It is empty on the host, and each container's mount namespace
+ * has its own mounts in it.
+ */
 export const stage = '/run/ryokan-ct';
 
-/** Where a volume is on the stage. */
+/** Returns the mount point of a volume in the staging directory. */
 export const stagePath = (key: string): string => `${stage}/${key === 'rootfs' ? 'root' : key}`;
 
 export interface PreparedMount {
-  /** Where it is mounted in the namespace that the container starts in. */
+  /** Path of the mount in the namespace from which the container is started. */
   readonly source: string;
   /** Absolute path inside the container. */
   readonly target: string;
-  /** Options of the bind mount beyond `bind`: `ro`, `nosuid`. */
+  /** Mount options in addition to `bind`, such as `ro` or `nosuid`. */
   readonly options: readonly string[];
-  /** What stands at the target: made when it is missing. */
+  /** Type of the target, which is created if it is missing. */
   readonly kind: 'dir' | 'file';
 }
 
 export interface PreparedNetDevice {
-  /** Number of the network device: 0 for net0. */
+  /** Index of the network device, such as 0 for net0. */
   readonly index: number;
-  /** Name of the device on the node that becomes the container's. */
+  /** Name of the host device that is moved into the container. */
   readonly device: string;
   readonly mtu: number;
 }
 
 export interface LxcHost {
   readonly vmid: number;
-  /** Name of its control group below each hierarchy: `ryokan-node1/100`. */
+  /** Path of the container's cgroup within each hierarchy, such as `ryokan-node1/100`. */
   readonly cgroup: string;
-  /** Version of the hierarchies with the controllers. */
+  /** cgroup version that provides the controllers. */
   readonly cgroupVersion: 1 | 2;
-  /** Does the kernel count swap (version 1: memory+swap)? */
+  /** True if the kernel supports swap accounting (memory+swap in cgroup v1). */
   readonly countsSwap: boolean;
-  /** CPUs that it may run on (`0-1`); undefined: all. */
+  /** CPUs that the container may run on, such as `0-1`. Undefined means all CPUs. */
   readonly cpus?: string;
   readonly ids: readonly IdRange[];
   readonly mounts: readonly PreparedMount[];
   readonly netDevices: readonly PreparedNetDevice[];
-  /** Device numbers that it may use beyond the ordinary: `c 10:200 rw`. */
+  /** Access rules for devices beyond the default set, such as `c 10:200 rw`. */
   readonly devices: readonly string[];
-  /** Files that lxcfs offers, as paths below `lxcfsRoot` and below / inside. */
+  /** Files provided by lxcfs. Each path is relative to both `lxcfsRoot` and the container's root. */
   readonly lxcfs: readonly string[];
   readonly seccomp: string;
-  /** True where the kernel has AppArmor. */
+  /** True if the kernel supports AppArmor. */
   readonly apparmor: boolean;
 }
 

@@ -1,20 +1,26 @@
-/** Which ids of the node the users of a container are. */
+/** Maps a container's user and group IDs to host IDs. */
 import { appendFileSync } from 'node:fs';
 import { readTextIfPresent } from '../../host/files.ts';
 import { type IdRange, rangesOf } from '../../host/process/user-namespace.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import type { LxcConfig } from './config.ts';
 
-/** What every unprivileged container has that says nothing else. */
+/** Default ID mapping of an unprivileged container. */
 const defaultRange: IdRange = { container: 0, host: 100_000, count: 65_536 };
 
 const idmapLine = /^lxc\.idmap\s*[:=]\s*([ugb])\s+(\d+)\s+(\d+)\s+(\d+)\s*$/gim;
 
-/** Raw `lxc.idmap` lines make a container unprivileged by themselves, whatever the key `unprivileged` says. */
+/**
+ * Returns whether the container is unprivileged. Raw `lxc.idmap` lines make it so regardless of the
+ * `unprivileged` key.
+ */
 export const isUnprivileged = ({ unprivileged, lxc }: ConfigProperties): boolean =>
   unprivileged === '1' || (lxc ?? '').search(idmapLine) >= 0;
 
-/** The ranges of a container: those of its raw `lxc.idmap` lines; without any, none for a privileged one. */
+/**
+ * Returns the ID ranges from the raw `lxc.idmap` lines. Without such lines, an unprivileged container gets
+ * the default range and a privileged one gets none.
+ */
 export function idRanges(config: LxcConfig): IdRange[] {
   const own = [...(config.lxc ?? '').matchAll(idmapLine)];
   if (own.length === 0) return config.unprivileged ? [defaultRange] : [];
@@ -35,8 +41,8 @@ export function idRanges(config: LxcConfig): IdRange[] {
 }
 
 /**
- * newuidmap, which LXC runs also as root, maps only ranges that /etc/subuid and /etc/subgid give to the caller. A range
- * given to root says nothing to others.
+ * Grants the ranges to root in /etc/subuid and /etc/subgid. LXC runs newuidmap even as root, and newuidmap
+ * only maps ranges that are granted to the caller. Granting a range to root does not affect other users.
  */
 export function allowIds(ranges: readonly IdRange[]): void {
   for (const [kind, file] of [

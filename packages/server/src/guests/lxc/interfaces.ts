@@ -1,4 +1,4 @@
-/** The network devices of a running container, with what addresses they have. */
+/** Lists the network interfaces of a running container and their addresses. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -29,7 +29,10 @@ export interface ContainerInterface {
   }[];
 }
 
-/** The node's own `ip` looks, in the container's network: nothing of the container is run. */
+/**
+ * Returns the container's interfaces. Runs the host's `ip` in the container's network namespace, so no
+ * program from the container is executed.
+ */
 export async function containerInterfaces(paths: DataPaths, vmid: number): Promise<ContainerInterface[]> {
   const init = initProcess(paths, vmid);
   if (!init)
@@ -37,7 +40,8 @@ export async function containerInterfaces(paths: DataPaths, vmid: number): Promi
   const args = ['--target', String(init.pid), '--net', 'ip', '-json', 'address', 'show'];
   const { stdout } = await run('nsenter', args, { timeout: 10_000 });
   const links = stdout.trim() === '' ? [] : (JSON.parse(stdout) as IpLink[]);
-  // The kernel has templates of tunnels in every network namespace: they have no address.
+  // Skip the fallback tunnel devices that the kernel creates in every network namespace. They have no
+  // address.
   return links.filter((link) => link.address !== undefined && link.ifname !== undefined).map(toInterface);
 }
 

@@ -1,4 +1,4 @@
-/** Containers, as the operations see them that are the same for every kind of guest. */
+/** `GuestKind` implementation for containers. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -32,12 +32,13 @@ export const lxcKind: GuestKind = {
     stopDhcpClients(paths, vmid);
     return cleanUpAfter(paths, settings.controlGroup, vmid);
   },
-  // A storage that keeps no states of a volume makes linked clones in another format, which containers cannot mount.
+  // A storage without volume snapshots creates linked clones in a different format, which containers cannot
+  // mount.
   isLinkable: ({ linkedClone, snapshotClone, snapshot }, format, of) =>
     of === 'snapshot'
       ? snapshotClone.includes(format)
       : linkedClone.includes(format) && snapshot.includes(format),
-  // As for a new volume, whatever the present one is.
+  // Use the same format as for a new volume, regardless of the source format.
   copyFormat: (_disk, capabilities) => containerFormat(capabilities),
   roomFor,
   fill: fillVolume,

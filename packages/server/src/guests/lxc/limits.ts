@@ -1,16 +1,22 @@
-/** Limits of a container's control group: which file gets which value. Pure; for LXC at the start, for the kernel later. */
+/**
+ * Pure functions that compute the cgroup files and values for a container's limits. The values go into the
+ * LXC config at start and are written to the kernel directly on later changes.
+ */
 import type { LxcConfig } from './config.ts';
 import type { LxcHost } from './host-input.ts';
 
 const mib = 1024 ** 2;
-/** Microseconds in which a CPU limit counts. */
+/** CPU quota period in microseconds. */
 const period = 100_000;
 
-/** The defaults are those of the schema. */
+/** The defaults match those of the config schema. */
 export const memoryOf = (config: LxcConfig): number => (config.memory ?? 512) * mib;
 export const swapOf = (config: LxcConfig): number => (config.swap ?? 512) * mib;
 
-/** `all`: also what says that there is no limit, as a change needs it. */
+/**
+ * Returns the cgroup files and their values. With `all`, unlimited resources are included too, which is
+ * needed to remove a limit from a running container.
+ */
 export function cgroupLimits(
   config: LxcConfig,
   host: Pick<LxcHost, 'cgroupVersion' | 'countsSwap' | 'cpus'>,
@@ -34,7 +40,7 @@ export function cgroupLimits(
     ['memory.max', String(memory)],
     ...(host.countsSwap ? ([['memory.swap.max', String(swapOf(config))]] as const) : []),
     ...(quota !== undefined || all ? ([['cpu.max', `${quota ?? 'max'} ${period}`]] as const) : []),
-    // Version 2 knows 1 to 10000.
+    // cgroup v2 accepts weights from 1 to 10000.
     ['cpu.weight', String(Math.min(10_000, Math.max(1, config.cpuunits ?? 100)))],
     ...cpus,
   ];

@@ -1,7 +1,7 @@
-/** The file that LXC writes a container's messages into. */
+/** The LXC log file of a container. */
 import { renameSync, statSync } from 'node:fs';
 
-/** Beyond this size (bytes) the next start begins a new one; the old one stays as `.1`. */
+/** A log larger than this is rotated at the next start. The old file is kept with the suffix `.1`. */
 const longestLog = 1024 * 1024;
 
 export function logSize(path: string): number {

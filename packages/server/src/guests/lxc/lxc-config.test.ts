@@ -1,6 +1,6 @@
 /**
- * Golden cases: test/fixtures/lxc-config/<case>.conf to <case>.lxc. After a wanted change, UPDATE_GOLDEN=1 writes the .lxc anew;
- * read the difference before it is committed.
+ * Golden tests that convert test/fixtures/lxc-config/<case>.conf to <case>.lxc. After an intended change, run
+ * with UPDATE_GOLDEN=1 to regenerate the .lxc files, and review the diff before committing.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ const names = readdirSync(folder)
   .filter((name) => name.endsWith('.conf'))
   .map((name) => name.slice(0, -'.conf'.length));
 
-/** What a node of four CPUs and control groups of version 1 or 2 would have prepared. */
+/** Returns the `LxcHost` that a node with four CPUs and the given cgroup version would prepare. */
 function exampleHost(config: LxcConfig, cgroupVersion: 1 | 2 = 2): LxcHost {
   const cpus = chosenCpus(config.cores, 100, 4);
   return {

@@ -1,6 +1,6 @@
 /**
- * LXC's own configuration of a container: configuration and what the node has prepared to text, and nothing else, so
- * that golden tests show it. Keys: lxc.container.conf(5).
+ * Generates the LXC config of a container from its guest config and the resources that the host has prepared.
+ * There are no other inputs, so golden tests cover the result. See lxc.container.conf(5) for the keys.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -11,20 +11,20 @@ import { type LxcHost, lxcfsRoot, stage } from './host-input.ts';
 import { cgroupLimits } from './limits.ts';
 
 /**
- * Writes down how the container has ended. Its failing keeps LXC from starting a container again that has rebooted: the
- * node does that, with pending changes and new network devices.
+ * Post-stop hook that records how the container exited. On a reboot, it fails on purpose so that LXC does not
+ * restart the container. The node restarts it instead, with pending changes applied and new network devices.
  */
 const endHook = `sh -c 'echo "$LXC_TARGET" > "\${LXC_CONFIG_FILE%/config}.ended"; test "$LXC_TARGET" != reboot'`;
 
-/** Device numbers that every container may use: the tty, null and random devices, pseudo terminals, FUSE. */
+/** Device numbers that every container may use: tty, null and random devices, pseudoterminals and FUSE. */
 const ordinaryDevices = '1:3 1:5 1:7 1:8 1:9 5:0 5:1 5:2 136:* 10:229'.split(' ');
 
-/** What root of a privileged container must not do to the node. */
+/** Capabilities dropped from privileged containers to protect the host. */
 const droppedCapabilities = 'mac_admin mac_override sys_time sys_module sys_rawio';
 
 type Line = readonly [key: string, value: string | number];
 
-/** One line each: `lxc.key = value`. */
+/** Returns the LXC config, with one `lxc.key = value` line per setting. */
 export function lxcText(config: LxcConfig, host: LxcHost): string {
   const lines: Line[] = [
     ...basics(config, host),
@@ -45,7 +45,7 @@ function basics(config: LxcConfig, host: LxcHost): Line[] {
     ['rootfs.path', `dir:${stage}/root`],
     ['init.cmd', config.entrypoint ?? '/sbin/init'],
     ...(config.env?.split('\0') ?? []).map((one): Line => ['environment', one]),
-    // The program that ends Alpine understands other signals than systemd and SysV init.
+    // Alpine's init uses different shutdown signals than systemd and SysV init.
     ...(config.ostype === 'alpine'
       ? ([
           ['signal.halt', 'SIGUSR2'],
@@ -62,7 +62,7 @@ function basics(config: LxcConfig, host: LxcHost): Line[] {
   ];
 }
 
-/** The user that its root is on the node, and its capabilities. */
+/** Returns the ID mapping and the security settings. */
 function identity(config: LxcConfig, host: LxcHost): Line[] {
   const unprivileged = host.ids.length > 0;
   return [
@@ -78,9 +78,9 @@ function identity(config: LxcConfig, host: LxcHost): Line[] {
 }
 
 /**
- * Which devices it may open. Root of a user namespace cannot make device nodes, so that an unprivileged container has
- * only those that the configuration names, and needs rules only where one of them is read-only: the owner and the mode
- * of a node do not keep root from writing.
+ * Returns the device cgroup rules. Root in a user namespace cannot create device nodes, so an unprivileged
+ * container has only the configured devices. It needs rules only if one of them is read-only, because a
+ * device node's owner and mode do not prevent root from writing.
  */
 function deviceRules({ ids, devices, cgroupVersion }: LxcHost): Line[] {
   const numbersOf = (rule: string) => rule.split(' ')[1];
@@ -98,7 +98,7 @@ function deviceRules({ ids, devices, cgroupVersion }: LxcHost): Line[] {
   ];
 }
 
-/** LXC makes a profile of its own for each container. */
+/** Returns the AppArmor settings. LXC generates a separate profile for each container. */
 function appArmor(config: LxcConfig): Line[] {
   const { nesting, mount } = featuresOf(config);
   return [
@@ -128,15 +128,16 @@ function mounts(config: LxcConfig, host: LxcHost): Line[] {
   const sys = features.force_rw_sys ? 'sys:rw' : 'sys:mixed';
   const entries: string[] = [
     '/sys/fs/fuse/connections sys/fs/fuse/connections none bind,optional',
-    // systemd mounts it when it is not there, which fails without the rights of the node's root; nor may it read this.
+    // systemd tries to mount debugfs if it is missing, which fails without host root privileges. The
+    // container cannot read this bind mount.
     ...(host.ids.length > 0 ? ['/sys/kernel/debug sys/kernel/debug none bind,optional'] : []),
     ...host.lxcfs.map((path) => `${lxcfsRoot}${path} ${path.slice(1)} none bind,optional`),
-    // A nested runtime may mount /proc and /sys only where whole ones are to be seen. Together with AppArmor's
-    // allow_nesting LXC mounts them itself.
+    // A nested runtime can mount /proc and /sys only if a fully visible instance of each already exists. With
+    // AppArmor's allow_nesting, LXC adds these mounts itself.
     ...(features.nesting && !host.apparmor
       ? ['proc dev/.lxc/proc proc create=dir,optional', 'sys dev/.lxc/sys sysfs create=dir,optional']
       : []),
-    // Programs expect it, and an init system that would mount it does not run.
+    // Programs expect /dev/shm, and there is no init system to mount it.
     ...(config.entrypoint === undefined || config.entrypoint === '/sbin/init'
       ? []
       : ['shm dev/shm tmpfs rw,nosuid,nodev,create=dir']),
@@ -153,7 +154,7 @@ function mounts(config: LxcConfig, host: LxcHost): Line[] {
   ];
 }
 
-/** fstab(5) writes blanks as octal numbers. */
+/** Escapes whitespace and backslashes as octal sequences, as fstab(5) requires. */
 const escaped = (path: string): string =>
   path.replace(/[\s\\]/g, (char) => `\\${char.charCodeAt(0).toString(8).padStart(3, '0')}`);
 
@@ -169,13 +170,14 @@ function netDevices(config: LxcConfig, host: LxcHost): Line[] {
       ...(netDevice.hwaddr ? ([[`net.${index}.hwaddr`, netDevice.hwaddr]] as const) : []),
       [`net.${index}.mtu`, mtu],
       ...(netDevice['host-managed'] ? addresses(index, netDevice) : []),
-      // With link_down the node's end is down, and this one has no carrier; down itself it could not have a gateway.
+      // `link_down` takes down only the host end, which leaves this end without carrier. This end must stay
+      // up so that it can have a gateway.
       [`net.${index}.flags`, 'up'],
     ];
   });
 }
 
-/** Addresses that the node gives the network device, since nothing in the container does. */
+/** Returns the static addresses of a host-managed device, which nothing inside the container configures. */
 function addresses(index: number, { ip, gw, ip6, gw6 }: LxcNet): Line[] {
   const given = (text: string | undefined): text is string => text?.includes('/') === true;
   return [
@@ -186,7 +188,7 @@ function addresses(index: number, { ip, gw, ip6, gw6 }: LxcNet): Line[] {
   ];
 }
 
-/** A line break in a value would be a line of its own. */
+/** Throws if a value contains a line break, which would inject a config line. */
 function oneLine(key: string, value: string): string {
   if (!/[\n\r\0]/.test(value)) return value;
   throw new RyokanError('parameter', msg('lxc.lineBreak')`${key}: the value must not contain a line break.`, {
@@ -194,9 +196,9 @@ function oneLine(key: string, value: string): string {
   });
 }
 
-/** `lxc.key: value` of the document as LXC wants it. */
+/** Converts raw `lxc.key: value` lines to LXC's syntax. */
 function rawLines(text: string | undefined): string {
-  // The map stands above already.
+  // The ID mapping has already been written by `identity`.
   const lines = (text ?? '').split('\n').filter((line) => line !== '' && !/^lxc\.idmap\b/i.test(line));
   return lines.map((line) => `${line.replace(/^(lxc\.[a-z0-9_.-]+)\s*[:=]\s*/i, '$1 = ')}\n`).join('');
 }

@@ -1,7 +1,7 @@
 /**
- * lxcfs: the /proc files of containers that show their own memory, CPUs and age. Where systemd runs the node, it runs
- * lxcfs too; elsewhere the first start of a container does. It outlives the daemon, since running containers have its
- * files mounted, and serves all of them.
+ * Manages lxcfs, which provides /proc files that show a container's own memory, CPUs and uptime. On systemd
+ * hosts, systemd runs lxcfs. Elsewhere, the first container start launches it. A single instance serves all
+ * containers and outlives the daemon, because running containers have its files mounted.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
@@ -14,11 +14,13 @@ import type { GuestServices } from '../core/guest-services.ts';
 import { lxcfsRoot } from './host-input.ts';
 
 const program = '/usr/bin/lxcfs';
-/** How long it may take to mount its files (ms), and how often that is looked at. */
+/** Timeout for lxcfs to mount its file system. */
 const patience = 5_000;
 const every = 20;
 
-/** False when there is none, and none could be started: containers start without. */
+/**
+ * Starts lxcfs if necessary. Returns false if it is unavailable, in which case containers start without it.
+ */
 export async function ensureLxcfs({ locks, paths, log }: GuestServices): Promise<boolean> {
   if (answers()) return true;
   if (existsSync('/run/systemd/system') || !existsSync(program)) return false;
@@ -31,7 +33,7 @@ export async function ensureLxcfs({ locks, paths, log }: GuestServices): Promise
 }
 
 async function start(pidFile: string): Promise<boolean> {
-  // What one that was killed has left answers every question with an error.
+  // A killed lxcfs leaves a stale mount on which every access fails.
   if (isMounted()) await run('umount', ['--lazy', lxcfsRoot]);
   mkdirSync(lxcfsRoot, { recursive: true });
   const child = spawn(program, ['--pidfile', pidFile, lxcfsRoot], {
@@ -47,7 +49,7 @@ async function start(pidFile: string): Promise<boolean> {
   return false;
 }
 
-/** Asked of the mount itself: a mount point whose program has died is still there. */
+/** Returns whether lxcfs is working. Reads a file, because the mount remains after the process has died. */
 function answers(): boolean {
   try {
     return isMounted() && readFileSync(join(lxcfsRoot, 'proc/uptime'), 'utf8') !== '';

@@ -1,4 +1,4 @@
-/** Work on the file systems of a container: giving freed space back, checking, mounting them on the node. */
+/** Maintenance of a container's file systems: trimming, checking and mounting on the host. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type MountedSpace, mountedSpace } from '../../host/mounted-space.ts';
@@ -20,13 +20,13 @@ import {
 } from './volumes/task-mount.ts';
 import { volumeOwner } from './volumes/volume-owner.ts';
 
-/** The lock key while volumes are mounted on the node for a person. */
+/** Value of the `lock` key while a user has the volumes mounted on the host. */
 const mountedLock = 'mounted';
 
 const read = ({ store, settings }: GuestServices, vmid: number): StoredGuest =>
   readGuest(store, 'lxc', settings.node, vmid);
 
-/** Tells the storages which blocks of raw volumes are free, also while the container runs. */
+/** Runs fstrim on the raw volumes. Also works while the container is running. */
 export async function trimVolumes(
   services: GuestServices,
   vmid: number,
@@ -66,12 +66,12 @@ async function trimVolume(
         );
     task.log(msg('lxc.trimmed')`${volume.key}: ${stdout.trim().replace(/^.*?: /, '')}`);
   } catch (error) {
-    // The other volumes can still be trimmed.
+    // Continue with the other volumes.
     task.warn(msg('lxc.trimFailed')`${volume.key}: failed to trim: ${textOf(error)}`);
   }
 }
 
-/** The raw volume of a key in a container that does not run; rejects with what forbids a check. */
+/** Returns the volume to check. Throws unless it is a raw volume of a stopped, unlocked container. */
 export async function checkTarget(
   services: GuestServices,
   vmid: number,
@@ -112,7 +112,7 @@ export async function checkVolume(
   });
 }
 
-/** Mounts all volumes on the node and locks the container until they are unmounted. Logs where they are. */
+/** Mounts all volumes on the host, logs the path, and locks the container until they are unmounted. */
 export async function mountContainer(
   services: GuestServices,
   vmid: number,
@@ -140,7 +140,7 @@ export function demandMountable(services: GuestServices, vmid: number): void {
   );
 }
 
-/** The end of mountContainer; no error when it is not mounted. */
+/** Reverses `mountContainer`. Succeeds if the container is not mounted. */
 export async function unmountContainer(
   services: GuestServices,
   vmid: number,
@@ -156,8 +156,9 @@ export async function unmountContainer(
 }
 
 /**
- * Takes the lock of a dead operation away, and what that may have left mounted: a start would mount it once more.
- * Rejects with 'locked' while a task works on the container: the lock is that task's.
+ * Removes the config lock of a dead operation. Also unmounts any volumes it left mounted, which a start would
+ * otherwise mount a second time. Rejects with 'locked' if a task is still working on the container, because
+ * the lock belongs to that task.
  */
 export async function unlockContainer(services: GuestServices, vmid: number, author: string): Promise<void> {
   const work = async () => {
@@ -181,7 +182,7 @@ export interface VolumeSpace extends Partial<Pick<MountedSpace, 'used' | 'availa
   readonly mp: string;
 }
 
-/** What each volume takes; of a container that does not run only the sizes are known. */
+/** Returns the size and usage of each volume. For a stopped container, only the sizes are known. */
 export function volumeSpaces(services: GuestServices, vmid: number): VolumeSpace[] {
   const monitor = monitorProcess(services.paths, vmid);
   return containerVolumes(read(services, vmid).file.properties).map(({ key, value }) => {

@@ -1,9 +1,9 @@
-/** What a running container uses, for the sampler. */
+/** Resource usage of a running container, for the metrics sampler. */
 import { ticksPerSecond } from '../../host/process/procfs.ts';
 import type { GuestReading } from '../core/running-guests.ts';
 import { containerCgroup } from './cgroup.ts';
 
-/** Gives the function that measures a container, by its control group. */
+/** Returns a function that reads the container's usage from its cgroup. */
 export function containerReading(vmid: number, controlGroup: string): () => GuestReading {
   const cgroup = containerCgroup(vmid, controlGroup);
   return () => {

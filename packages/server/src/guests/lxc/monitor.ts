@@ -1,6 +1,6 @@
 /**
- * The daemon's eye on running containers. LXC writes a file when one has ended, a start writes a pid file: both are
- * noticed at once (inotify). Only a monitor that somebody kills says nothing; that shows at the next look.
+ * Tracks running containers in the daemon. A start writes a pid file and LXC writes a file on exit, so
+ * inotify detects both immediately. A killed LXC monitor process writes nothing and is detected by polling.
  */
 
 import { type FSWatcher, watch } from 'node:fs';
@@ -16,20 +16,20 @@ import { lxcKind } from './kind.ts';
 import { initProcess, isRunning, lastEnd, leftovers, monitorProcess } from './lifecycle/process.ts';
 import { containerReading } from './metrics.ts';
 
-/** How often each container is looked at (ms). */
+/** Interval between polls of each container. */
 const lookEvery = 5_000;
-/** How long LXC may take between the end of a container and its own (ms). */
+/** Timeout for the LXC monitor process to exit after the container has exited. */
 const endPatience = 30_000;
 /**
- * How long the clean-up, and the start after a reboot, wait for a task that has the container's lock (ms): its backup may take
- * hours.
+ * How long the cleanup, and the start after a reboot, wait for the container's lock. A backup can hold the
+ * lock for hours.
  */
 const lockPatience = 24 * 3600_000;
 
 export class LxcMonitor {
   private readonly guests = new Map<number, RunningGuest>();
   private readonly crashes = new Map<number, AnyText>();
-  /** Those that stood still when they were last looked at. */
+  /** VMIDs of the containers that were frozen at the last poll. */
   private readonly frozen = new Set<number>();
   private watcher: FSWatcher | undefined;
   private timer: NodeJS.Timeout | undefined;
@@ -38,11 +38,13 @@ export class LxcMonitor {
   constructor(
     private readonly services: GuestServices,
     private readonly onChange: (vmid: number) => void,
-    /** A container has rebooted: it has ended and wants to be started again. */
+    /** Called when a container has exited for a reboot and must be started again. */
     private readonly onReboot: (vmid: number) => Promise<unknown>,
   ) {}
 
-  /** Finds the containers that run already, cleans up after those that have ended, and watches for new ones. */
+  /**
+   * Attaches to running containers, cleans up after those that have exited, and starts watching for new ones.
+   */
   async open(): Promise<void> {
     const { paths, log } = this.services;
     this.watcher = watch(paths.lxcRun, (_event, name) => {
@@ -65,7 +67,9 @@ export class LxcMonitor {
     return this.guests.get(vmid);
   }
 
-  /** As `get`, also for one whose files have not told of it yet: its start has ended, somebody asks at once. */
+  /**
+   * Like `get`, but also finds a container that has just started and whose file event has not arrived yet.
+   */
   settled(vmid: number): RunningGuest | undefined {
     if (!this.guests.has(vmid)) this.attach(vmid);
     return this.guests.get(vmid);
@@ -75,7 +79,7 @@ export class LxcMonitor {
     return this.guests.values();
   }
 
-  /** How a container ended when nobody had ended it, with what to do. */
+  /** Returns a description and remedy if the container exited unexpectedly. */
   warning(vmid: number): AnyText | undefined {
     return this.crashes.get(vmid);
   }
@@ -107,7 +111,7 @@ export class LxcMonitor {
     for (const vmid of leftovers(this.services.paths)) this.attach(vmid);
   }
 
-  /** The container has ended, and its monitor with it or a moment later. */
+  /** Handles a container exit. The LXC monitor process exits at the same time or shortly afterward. */
   private async ended(vmid: number): Promise<void> {
     const { paths, log } = this.services;
     const how = lastEnd(paths, vmid);

@@ -1,4 +1,7 @@
-/** The node's end of a container's network device: a veth pair, one end in the bridge, the other the container's. */
+/**
+ * Host side of a container's network device. The device is a veth pair with one end on the bridge and the
+ * other in the container.
+ */
 import { type LxcConfig, type LxcNet, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -16,7 +19,7 @@ export const netDeviceIndex = (key: string): number => Number(key.slice('net'.le
 
 export const parseNetDevice = (key: string, text: string): LxcNet => fieldsOfKey(lxcNetFields, key, text);
 
-/** A network device with a MAC address and its kind: what the caller left out is added. */
+/** Fills in the MAC address and type of a network device if the caller omitted them. */
 export function completeNetDevice(key: string, text: string, store: ConfigStore, before?: string): string {
   const netDevice = parseNetDevice(key, text);
   const known = before === undefined ? undefined : /hwaddr=([0-9A-Fa-f:]+)/.exec(before)?.[1];
@@ -25,8 +28,8 @@ export function completeNetDevice(key: string, text: string, store: ConfigStore,
 }
 
 /**
- * Protects the network devices of a container that starts, before they are made. Rejects when their rules cannot be
- * loaded.
+ * Loads the firewall rules for a starting container's network devices, before the devices are created.
+ * Rejects if the rules cannot be loaded.
  */
 export async function protectNetDevices(
   services: GuestServices,
@@ -37,7 +40,9 @@ export async function protectNetDevices(
   await guardGuest(services, vmid, netDevices);
 }
 
-/** The network device as the firewall knows it; undefined without `firewall=1` or without a bridge. */
+/**
+ * Returns the firewall's description of a network device, or undefined if it lacks `firewall=1` or a bridge.
+ */
 export function firewallNetDevice(
   vmid: number,
   key: string,
@@ -56,8 +61,8 @@ export function firewallNetDevice(
 }
 
 /**
- * Makes the pair of a network device; the container's end is still on the node. Undefined for a network device without
- * a bridge.
+ * Creates the veth pair, leaving the container's end on the host for now. Returns undefined for a device
+ * without a bridge.
  */
 export async function makeNetDevice(
   services: GuestServices,

@@ -1,25 +1,25 @@
-/** Files of one container of this node while it runs. */
+/** Runtime files of a container on this node. */
 import { join } from 'node:path';
 import type { DataPaths } from '../../host/paths.ts';
 
 export interface LxcRunPaths {
-  /** What LXC calls its folder of the container; `config` in it is made at each start. */
+  /** LXC's directory for the container. The `config` file in it is regenerated at each start. */
   readonly folder: string;
   readonly config: string;
   readonly seccomp: string;
-  /** Process id of LXC's monitor, as LXC writes it. */
+  /** PID file of the LXC monitor, written by LXC. */
   readonly monitorPid: string;
-  /** The same with the start time: the container runs as long as this names a living process. */
+  /** PID and start time of the LXC monitor. The container is running as long as this process is alive. */
   readonly pid: string;
-  /** Written by LXC when the container has ended: `stop`, or `reboot` when it wants to be started again. */
+  /** Written by LXC when the container exits. Contains `stop`, or `reboot` if it must be started again. */
   readonly ended: string;
-  /** Names the hook script that waits for the end of the container. */
+  /** Records the hook script to run when the container exits. */
   readonly hook: string;
-  /** Why changes of the running container wait for its next start: guests/core/config/pending-reasons.ts. */
+  /** Records why changes are pending until the next start. See guests/core/config/pending-reasons.ts. */
   readonly waiting: string;
-  /** Where a volume is mounted while a task works on it. */
+  /** Mount point for a volume while a task works on it. */
   readonly mount: string;
-  /** What LXC writes. */
+  /** LXC's log file. */
   readonly log: string;
 }
 

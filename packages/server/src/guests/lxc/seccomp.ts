@@ -1,6 +1,9 @@
-/** The system calls that a container may not use, as LXC's seccomp policies (version 2) have it. */
+/** Generates the seccomp policy (LXC format version 2) that denies system calls to containers. */
 
-/** Calls that reach the kernel of all: modules, another kernel, files by handle past their folders. */
+/**
+ * System calls that affect the whole host: loading modules or another kernel, and opening files by handle,
+ * which bypasses directory checks.
+ */
 const forbidden = [
   'kexec_load',
   'kexec_file_load',
@@ -15,22 +18,26 @@ const notSuchIoctl = 25;
 const notImplemented = 38;
 
 /**
- * Requests of ioctl(2) that make subvolumes and snapshots on btrfs (linux/btrfs.h). Anybody may make them, they count
- * for no limit of the container's volume, and are in none of its snapshots. systemd makes folders instead.
+ * ioctl(2) requests that create btrfs subvolumes and snapshots (linux/btrfs.h). They are denied because any
+ * user can call them, and nested subvolumes escape both the volume's size limit and its snapshots. systemd
+ * falls back to plain directories.
  */
 const btrfsSubvolumes = ['0x50009401', '0x5000940e', '0x50009417', '0x50009418'] as const;
 
-/** `keyctl`: the kernel's key rings, which user namespaces do not keep apart in full. */
+/**
+ * Returns the policy text. `keyctl` allows access to kernel keyrings, which user namespaces do not fully
+ * isolate.
+ */
 export function seccompText({ keyctl }: { readonly keyctl: boolean }): string {
   const rules = [
-    // A forced unmount would reach the same file system outside.
+    // A forced unmount would also affect the same file system on the host.
     'reject_force_umount',
     ...forbidden.map((call) => `${call} errno ${notPermitted}`),
-    // The kernel looks at the lower half of the request only.
+    // The kernel uses only the lower 32 bits of the request.
     ...btrfsSubvolumes.map(
       (request) => `ioctl errno ${notSuchIoctl} [1,${request},SCMP_CMP_MASKED_EQ,0xffffffff]`,
     ),
-    // systemd and others do without when the kernel seems not to have it.
+    // Return ENOSYS, because systemd and others work without keyctl if the kernel appears to lack it.
     ...(keyctl ? [] : [`keyctl errno ${notImplemented}`]),
   ];
   return `2\ndenylist\n[all]\n${rules.join('\n')}\n`;

@@ -1,4 +1,4 @@
-/** Changing a container's configuration. */
+/** Updates a container's config. */
 
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -28,14 +28,15 @@ import { prepareVolume } from './volumes/volumes.ts';
 
 export interface UpdateOptions {
   readonly change: ConfigChange;
-  /** Refuse when the document has another digest. */
+  /** Expected config digest. The update is rejected if it does not match. */
   readonly digest?: string | undefined;
   readonly author: string;
 }
 
 /**
- * Carries out a change: makes volumes, merges, stores, removes volumes that the caller wants gone. Resolves with what
- * was tried in the running container and did not work, by key; it waits for the next start.
+ * Applies a config change: allocates new volumes, merges and stores the config, and removes the volumes that
+ * the caller asked to delete. Resolves to the hotplug errors by key. Those changes stay pending until the
+ * next start.
  */
 export async function updateContainer(
   services: GuestServices,
@@ -46,7 +47,7 @@ export async function updateContainer(
   return services.locks.with(`lxc-${vmid}`, () => carryOut(services, vmid, options, context));
 }
 
-/** For dry runs: the same up to what is made and removed, which a rehearsal only tells. */
+/** Dry-run variant of `updateContainer`. Volume creation and removal are only reported. */
 export function planContainerUpdate(
   services: GuestServices,
   vmid: number,
@@ -116,7 +117,10 @@ function demandPossible(present: Readonly<Record<string, string>>, change: Confi
   }
 }
 
-/** Two mounts of one volume would be two views of one disk, and the removal of one takes the other's. */
+/**
+ * Throws if two keys reference the same volume. The disk would be mounted twice, and removing one key would
+ * delete the other's volume.
+ */
 function demandDistinct(properties: Readonly<Record<string, string>>): void {
   const seen = new Map<string, string>();
   for (const [key, text] of Object.entries(properties)) {

@@ -1,4 +1,7 @@
-/** What the installed QEMU offers: CPU models and machine types. QEMU is asked once for each of its versions. */
+/**
+ * Detects the CPU models and machine types that the installed QEMU supports. QEMU is queried once per
+ * installed version.
+ */
 import { statSync } from 'node:fs';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
@@ -9,7 +12,7 @@ export interface CpuModel {
   readonly vendor: CpuVendorId;
 }
 
-/** As the CPU itself says it; `default`: that of the node. */
+/** The vendor string reported by CPUID. `default` means the vendor of the node's CPU. */
 export type CpuVendorId = 'GenuineIntel' | 'AuthenticAMD' | 'default';
 
 export interface MachineType {
@@ -19,13 +22,16 @@ export interface MachineType {
 }
 
 export interface QemuCapabilities {
-  /** Models that a configuration may name. */
+  /** CPU models that can be used in a VM config. */
   readonly cpus: readonly CpuModel[];
-  /** Versioned types, newest first. */
+  /** Versioned machine types, newest first. */
   readonly machines: readonly MachineType[];
 }
 
-/** The answer is kept in `cacheFile`, with what tells that the program has changed. */
+/**
+ * Returns the capabilities of the installed QEMU. The result is cached in `cacheFile` until the mtime or size
+ * of the binary changes.
+ */
 export async function qemuCapabilities(cacheFile: string): Promise<QemuCapabilities> {
   const { mtimeMs, size } = statSync(qemuProgram);
   const stamp = `${mtimeMs} ${size}`;
@@ -43,7 +49,10 @@ export async function qemuCapabilities(cacheFile: string): Promise<QemuCapabilit
   return found;
 }
 
-/** Models by instruction set level, which the command line builds itself; see guests/qemu/command-line/devices/cpu.ts. */
+/**
+ * Models for the x86-64 microarchitecture levels. Ryokan defines these itself when it builds the command
+ * line. See guests/qemu/command-line/devices/cpu.ts.
+ */
 const levels = ['x86-64-v2', 'x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4'];
 const amd = /^(EPYC|Opteron|athlon|phenom)/;
 const intel =
@@ -51,14 +60,14 @@ const intel =
 
 export function parseCpuModels(text: string): CpuModel[] {
   const [list = ''] = text.split('Recognized CPUID flags:');
-  // Before version 9, QEMU put the architecture in front of each.
+  // Before version 9, QEMU prefixed each model with the architecture.
   const names = [...list.matchAll(/^(?:x86)?[ \t]+(\S+)/gm)].map((match) => match[1] as string);
-  // Versioned aliases (EPYC-v2) are for exact pinning; people choose among the plain names.
+  // Hide versioned aliases such as EPYC-v2. They exist for exact pinning, and users choose among the
+  // unversioned names.
   const plain = names.filter((name) => !/-v\d+$/.test(name) && name !== 'base' && name !== 'max');
   return [...levels, 'max', ...plain].map((name) => ({ name, vendor: vendorOf(name) }));
 }
 
-/** Vendor of a CPU model. */
 export function vendorOf(model: string): CpuVendorId {
   if (amd.test(model)) return 'AuthenticAMD';
   return intel.test(model) ? 'GenuineIntel' : 'default';

@@ -1,4 +1,7 @@
-/** What a call changes in a configuration: which keys are set, removed or reverted, and what waits for the next start. */
+/**
+ * Parses and merges VM config changes. Determines which keys a request sets, deletes or reverts, and which
+ * changes stay pending until the next start.
+ */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   qemuConfigFields,
@@ -19,7 +22,10 @@ export {
   withPending,
 } from '../core/config/config-change.ts';
 
-/** Keys that hold at once, also while the guest runs: they say nothing to QEMU (those of cloud-init: to its next image). */
+/**
+ * Keys that take effect immediately, even on a running VM, because they are not passed to QEMU. The
+ * cloud-init keys affect only the next generated image.
+ */
 const immediate: ReadonlySet<string> = new Set([
   'name',
   'description',
@@ -38,10 +44,10 @@ const immediate: ReadonlySet<string> = new Set([
   ...qemuIpconfigKeys,
 ]);
 
-/** Collects the change from a call's parameters. */
+/** Builds the config change from API parameters. */
 export function changeOf(params: Readonly<Record<string, unknown>>): ConfigChange {
   const { cdrom, ...rest }: Record<string, unknown> = params;
-  // The older short form of a CD-ROM drive.
+  // `cdrom` is the legacy shorthand for a CD-ROM drive on ide2.
   if (typeof cdrom === 'string') rest.ide2 = /(^|,)media=/.test(cdrom) ? cdrom : `${cdrom},media=cdrom`;
   const change = readChange({ fields: qemuConfigFields }, rest);
   const { sshkeys } = change.set;
@@ -50,7 +56,10 @@ export function changeOf(params: Readonly<Record<string, unknown>>): ConfigChang
     : { ...change, set: { ...change.set, sshkeys: checkedKeys(sshkeys) } };
 }
 
-/** Only the guest would notice that these are no keys: nobody could log in. Keys that PuTTY has saved are converted. */
+/**
+ * Validates the SSH keys and converts keys saved by PuTTY. Without this check, an invalid key would only show
+ * up later as a failed login to the guest.
+ */
 function checkedKeys(encoded: string): string {
   let text: string;
   try {
@@ -59,20 +68,23 @@ function checkedKeys(encoded: string): string {
     throw new ParameterError({ sshkeys: msg('sshKeys.encoding')`the keys are not URL-encoded UTF-8` });
   }
   const keys = requireSshKeys('sshkeys', text);
-  // What needs no conversion stays as it was given, byte for byte.
+  // Return the input byte for byte if no conversion was needed.
   return /BEGIN SSH2/.test(text) ? encodeURIComponent(keys) : encoded;
 }
 
 export const isVolumeKey = (key: string): boolean =>
   (qemuVolumeKeys as readonly string[]).includes(key) || (qemuUnusedKeys as readonly string[]).includes(key);
 
-/** The volume of a disk; undefined for CD-ROM drives, empty drives and paths. */
+/** Returns the volume ID of a disk, or undefined for CD-ROM drives, empty drives and host paths. */
 export function volumeOf(key: string, text: string): string | undefined {
   const drive = salvageDrive(key, text);
   return drive && namesVolume(drive) && !isCdrom(drive) ? drive.file : undefined;
 }
 
-/** The same, and the image of a cloud-init drive: it is the guest's own, but is never kept as an unused disk. */
+/**
+ * Like `volumeOf`, but also returns the volume of a cloud-init drive. The VM owns that volume, but it is
+ * never kept as an unused disk.
+ */
 function ownVolumeOf(key: string, text: string): string | undefined {
   const drive = salvageDrive(key, text);
   return drive && isCloudInit(drive) && namesVolume(drive) ? drive.file : volumeOf(key, text);

@@ -1,4 +1,4 @@
-/** From the text values of a configuration document to a typed QemuConfig and back. */
+/** Converts the string values of a config file to a typed `QemuConfig`. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
@@ -12,29 +12,33 @@ const schemas = qemuStoredFields as unknown as Readonly<Record<string, TSchema>>
 
 export type QemuConfigReading = ConfigReading<QemuConfig>;
 
-/** Reads text values; see readValues. */
+/** Parses the string values of a VM config. See `readValues`. */
 export function readQemuConfig(properties: ConfigProperties): QemuConfigReading {
   const reading = readValues<QemuConfig>(schemas, properties);
   const { cdrom, ...config } = reading.config;
   if (cdrom === undefined) return reading;
-  // The older short form; it never stood beside ide2 in one file.
+  // `cdrom` is the legacy shorthand for ide2. The two keys are not expected in the same file.
   const ide2 = config.ide2 ?? (/(^|,)media=/.test(cdrom) ? cdrom : `${cdrom},media=cdrom`);
   return { ...reading, config: { ...config, ide2 } };
 }
 
-/** Like readQemuConfig, but a bad value is RyokanError 'parameter' with all of them: for starting the guest. */
+/**
+ * Like `readQemuConfig`, but throws a 'parameter' error that lists all invalid values. Used when starting the
+ * VM.
+ */
 export function requireQemuConfig(properties: ConfigProperties, vmid: number): QemuConfig {
   return requireValid(readQemuConfig(properties), vmid, `VM ${vmid}`);
 }
 
-/** What is wrong with the values of a configuration, key by key; undefined when nothing is. */
+/** Returns a message that lists the invalid values by key, or undefined if all values are valid. */
 export function wrongValues(reading: QemuConfigReading, vmid: number): Text | undefined {
   return wrongText(reading, `VM ${vmid}`);
 }
 
 /**
- * The fields of a property string key of `config`, undefined when the key is absent. Values were checked when the
- * configuration was read; for one that was not, RyokanError 'parameter' names the key.
+ * Parses the property string stored under `key`, or returns undefined if the key is not set. Values are
+ * normally validated when the config is read. If this one is invalid anyway, throws a 'parameter' error that
+ * names the key.
  */
 export function optionOf<T extends TObject>(
   config: QemuConfig,
@@ -57,7 +61,7 @@ export function optionOf<T extends TObject>(
   }
 }
 
-/** The property string schema of a key; undefined for plain values. */
+/** Returns the property string schema of a key, or undefined if the key holds a plain value. */
 export function fieldsOf(key: string): TObject | undefined {
   const schema = Object.hasOwn(schemas, key) ? schemas[key] : undefined;
   return schema ? propertyStringFields(schema) : undefined;

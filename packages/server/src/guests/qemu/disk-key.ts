@@ -1,4 +1,7 @@
-/** How QEMU gets the key of a guest's encrypted disks: no command line, no log and no file that stays has it. */
+/**
+ * Passes the key for a VM's encrypted disks to QEMU without exposing it in a command line, a log or a
+ * persistent file.
+ */
 import { chownSync, closeSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -7,7 +10,7 @@ import { stagingPath } from '../../storage/uploads/staging.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { type QmpClient, QmpError } from './qmp/client.ts';
 
-/** An open file with the key that has no name any more; the caller closes it. */
+/** Returns the file descriptor of an unlinked file that contains the key. The caller must close it. */
 export async function openDiskKey(
   { storage, paths }: GuestServices,
   vmid: number,
@@ -20,7 +23,7 @@ export async function openDiskKey(
   const file = openSync(path, 'wx', 0o600);
   try {
     writeSync(file, key);
-    // QEMU opens it once more, as the guests' user.
+    // QEMU reopens the file as the account that VMs run as.
     chownSync(path, user.uid, user.gid);
     return openSync(path, 'r');
   } finally {
@@ -29,7 +32,7 @@ export async function openDiskKey(
   }
 }
 
-/** Gives a running QEMU the key that a volume needs. */
+/** Adds the encryption key of a volume to a running QEMU. Does nothing for an unencrypted volume. */
 export async function addDiskKey(services: GuestServices, qmp: QmpClient, volid: string): Promise<void> {
   const volume = parseVolumeName(parseVolumeId(volid).name);
   if (volume.format !== 'luks' || volume.vmid === undefined) return;
@@ -37,7 +40,7 @@ export async function addDiskKey(services: GuestServices, qmp: QmpClient, volid:
   try {
     await qmp.execute('object-add', { 'qom-type': 'secret', id: keyId(volume.vmid), data });
   } catch (error) {
-    // It has the key from another disk.
+    // A duplicate means that the key was already added for another disk.
     if (!(error instanceof QmpError) || !/duplicate/.test(error.message)) throw error;
   }
 }

@@ -1,4 +1,7 @@
-/** Volumes behind the disks of a configuration: made for `storage:size`, checked when they exist already. */
+/**
+ * Manages the volumes behind a VM's disks. Allocates new volumes for `storage:size` values and validates
+ * existing ones.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -25,12 +28,12 @@ import {
 import { fittingEfiDrive, makeEfiDisk } from './efi-disk.ts';
 import { importVolume } from './import-disk.ts';
 
-/** Smallest state volume of a software TPM. */
+/** Minimum size of the state volume for a software TPM. */
 const tpmBytes = 4 * 1024 * 1024;
 
 /**
- * Turns one drive value as given by a caller into the one that is stored: makes the volume that it asks for, or checks
- * the one it names. Made volumes are registered for undo.
+ * Converts a drive value from a request into the value to store. Allocates the requested volume and registers
+ * an undo step for it, or validates the existing volume that the value refers to.
  */
 export async function prepareDrive(
   services: GuestServices,
@@ -56,7 +59,7 @@ export async function prepareDrive(
   return formatDrive(key, await checkVolume(services, vmid, key, drive));
 }
 
-/** In a rehearsal: says which volumes prepareDrive would make. */
+/** Dry-run counterpart of `prepareDrive`. Reports the volumes that would be created. */
 export function planVolumes(values: Readonly<Record<string, string>>): void {
   for (const [key, text] of Object.entries(values)) {
     const drive = isVolumeKey(key) ? salvageDrive(key, text) : undefined;
@@ -106,7 +109,7 @@ async function makeVolume(
     }
     const wanted = { key, source, storage: request.storage, format, onStaged, onPlaced };
     const made = await importVolume(services, vmid, wanted, context);
-    // A disk that nothing uses has no options.
+    // Unused disks cannot have options.
     if (key.startsWith('unused')) return { file: made.volid };
     return { ...withoutFormat(rest), file: made.volid, size: formatSize(made.size) };
   }
@@ -133,7 +136,7 @@ async function makeVolume(
   return { ...withoutFormat(rest), file: volid, size: formatSize(size) };
 }
 
-/** The volume's name says its format; only flat names keep the option. */
+/** Drops the `format` option, because the format of a newly created volume is implied by its name. */
 function withoutFormat(drive: DriveValue): DriveValue {
   const { format: _format, ...rest } = drive;
   return rest as DriveValue;
@@ -177,7 +180,10 @@ async function checkVolume(
   return { ...drive, size: formatSize(volume.size) };
 }
 
-/** Refuses a guest whose one volume would be two drives: they would destroy it; and two cloud-init drives. */
+/**
+ * Throws if two drives refer to the same volume, which would corrupt it, or if there are two cloud-init
+ * drives.
+ */
 export function demandDistinctVolumes(properties: ConfigProperties): void {
   demandOneCloudInit(properties);
   const seen = new Map<string, string>();
@@ -186,7 +192,7 @@ export function demandDistinctVolumes(properties: ConfigProperties): void {
     const drive = salvageDrive(key, text);
     if (!drive || newVolumeRequest(drive) || !namesVolume(drive)) continue;
     const { storage, name } = parseVolumeId(drive.file);
-    // One ISO image may be in several drives.
+    // The same ISO image may be used in several drives.
     if ((tryParseVolumeName(name)?.kind ?? 'file') === 'file') continue;
     const volid = formatVolumeId(storage, name);
     const other = seen.get(volid);
@@ -199,7 +205,10 @@ export function demandDistinctVolumes(properties: ConfigProperties): void {
   }
 }
 
-/** Removes volumes that a change has dropped, as far as they are the guest's own. Its document is written by then. */
+/**
+ * Removes the volumes that a config change dropped, skipping any that the VM does not own. The new config
+ * must already be stored.
+ */
 export async function removeVolumes(
   services: GuestServices,
   vmid: number,
@@ -218,7 +227,7 @@ export async function removeVolumes(
   }
 }
 
-/** The volume ids that a guest's drives name, as long as they are its own (not ISO images). */
+/** Returns the drives' volumes that the VM owns. ISO images are excluded. */
 export function ownVolumes(
   vmid: number,
   drives: Iterable<readonly [string, string]>,

@@ -1,11 +1,13 @@
-/** The text of one drive in a configuration: which volume it names, and what asks for a new one. */
+/**
+ * Parses and formats a single drive value, which either refers to an existing volume or requests a new one.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { fieldsOf } from './config.ts';
 
-/** Fields of a drive's property string as far as volumes are concerned; the others stay as they are. */
+/** The volume-related fields of a drive's property string. Other options are passed through unchanged. */
 export interface DriveValue {
   readonly file: string;
   readonly media?: 'cdrom' | 'disk';
@@ -25,8 +27,9 @@ export function parseDrive(key: string, text: string): DriveValue {
 }
 
 /**
- * A drive of a document that somebody may have edited by hand: of a value with wrong options at least its volume, so
- * that the guest can be changed and removed all the same. Undefined when it names nothing.
+ * Leniently parses a drive value that may have been edited by hand. If its options are invalid, returns just
+ * the volume so that the VM can still be updated and destroyed. Returns undefined if the value contains no
+ * volume.
  */
 export function salvageDrive(key: string, text: string): DriveValue | undefined {
   const drive = readDrive(key, text);
@@ -50,17 +53,20 @@ export function formatDrive(key: string, drive: DriveValue): string {
 
 export const isCdrom = (drive: DriveValue): boolean => drive.media === 'cdrom';
 
-/** The drive that carries the cloud-init data of a guest: `local:100/vm-100-cloudinit.qcow2`, or `local:cloudinit` for a new one. */
+/**
+ * Returns true for a cloud-init drive, such as `local:100/vm-100-cloudinit.qcow2`, or `local:cloudinit` for a
+ * new one.
+ */
 export const isCloudInit = (drive: DriveValue): boolean =>
   /[:/](?:vm-\d+-)?cloudinit(?:\.(?:raw|qcow2|vmdk))?$/.test(drive.file);
 
-/** `local:32`: storage and size in GiB of a volume to be made. */
+/** Parses a request for a new volume, such as `local:32`, into the storage and the size in GiB. */
 export function newVolumeRequest(drive: DriveValue): { storage: string; gib: number } | undefined {
   const match = /^([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]):(\d+(?:\.\d+)?)$/.exec(drive.file);
   return match ? { storage: match[1] as string, gib: Number(match[2]) } : undefined;
 }
 
-/** True when the drive names a volume of a storage (not `none`, not `cdrom`, not a path). */
+/** Returns true if the drive refers to a storage volume, as opposed to `none`, `cdrom` or a host path. */
 export function namesVolume(drive: DriveValue): boolean {
   return drive.file.includes(':') && !drive.file.startsWith('/');
 }

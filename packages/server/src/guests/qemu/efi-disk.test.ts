@@ -6,7 +6,7 @@ import { demandFirmware, fittingEfiDrive } from './efi-disk.ts';
 
 let folder: string;
 const at = (machine: string) => join(folder, machine);
-/** What Debian 12 and Debian 13 have in their package, and a machine without it. */
+/** Firmware files in the ovmf packages of Debian 12 and 13, and on a host without the package. */
 const machines: Record<string, readonly string[]> = {
   debian12: [
     'OVMF_CODE.fd',

@@ -1,4 +1,7 @@
-/** The volume that keeps UEFI variables: a copy of the firmware's template; and whether this machine has that firmware. */
+/**
+ * Creates the volume that stores UEFI variables from the firmware's template, and checks that the firmware is
+ * installed.
+ */
 
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,9 +16,9 @@ import { type DriveValue, formatDrive } from './drive-value.ts';
 import { ovmfFolder } from './qemu-facts.ts';
 
 /**
- * A new efidisk0 with an `efitype` that this machine has firmware for. Debian 13's package has that of 4 MB only, so
- * there a drive that does not name its type gets `4m` instead of the key's older default; one that asks for `2m` is
- * refused ('failed'). The same object when nothing had to be added.
+ * Returns a new efidisk0 value with an `efitype` for which firmware is installed, or throws 'failed' if there
+ * is none. Debian 13 ships only the 4 MB firmware, so there a drive without a type gets `4m` instead of the
+ * legacy default, and `2m` is rejected. Returns the same object if no change is needed.
  */
 export function fittingEfiDrive(drive: DriveValue, folder = ovmfFolder): DriveValue {
   const choices = drive.efitype === undefined ? [drive, { ...drive, efitype: '4m' }] : [drive];
@@ -24,7 +27,7 @@ export function fittingEfiDrive(drive: DriveValue, folder = ovmfFolder): DriveVa
   return fitting;
 }
 
-/** Throws 'failed' when the guest is to start with UEFI firmware that this machine does not have. */
+/** Throws 'failed' if the VM needs UEFI firmware that is not installed on this node. */
 export function demandFirmware(config: QemuConfig, folder = ovmfFolder): void {
   if (config.bios !== 'ovmf') return;
   const { code } = ovmfFiles(config);

@@ -1,8 +1,9 @@
-/** The user that QEMU runs as. */
+/** Looks up the account that QEMU runs as. */
 import { findGroup, guestUser, requireUser } from '../../host/process/users.ts';
 
 /**
- * The group is that of /dev/kvm where there is one: Node.js drops supplementary groups when it changes the user.
+ * Uses the `kvm` group, which owns /dev/kvm, as the primary group if it exists. Node.js drops supplementary
+ * groups when it switches users.
  */
 export function guestAccount(): { uid: number; gid: number } {
   const { uid, gid } = requireUser(guestUser);

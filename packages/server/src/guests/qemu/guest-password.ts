@@ -1,10 +1,13 @@
-/** The password that cloud-init gives to its user: only its hash goes into the configuration. */
+/** Hashes the password of the cloud-init user, so that only the hash is stored in the config. */
 import { cryptPassword } from '../../host/crypt-password.ts';
 
-/** Already a crypt(3) hash: `$5$salt$hash`. */
+/** Matches a value that is already a crypt(3) hash, such as `$5$salt$hash`. */
 const hashed = /^\$(?:[156]|2[ay])(?:\$.+){2}/;
 
-/** Replaces the value of `cipassword` by its SHA-256 crypt hash. Windows (cloudbase-init) needs the text itself. */
+/**
+ * Replaces `cipassword` with its SHA-256 crypt hash. Windows guests are skipped because cloudbase-init needs
+ * the plaintext.
+ */
 export async function hashGuestPassword(
   values: Record<string, string>,
   ostype = values.ostype,

@@ -1,11 +1,11 @@
-/** The key `hotplug`: what may change in a guest while it runs. */
+/** Parses the `hotplug` config key, which lists the device types that may change while the VM runs. */
 
 export type HotplugFeature = 'network' | 'disk' | 'cpu' | 'memory' | 'usb' | 'cloudinit';
 
-/** What holds when the key is absent, or 1. */
+/** Features that are enabled when the key is unset or 1. */
 const usual: readonly HotplugFeature[] = ['network', 'disk', 'usb'];
 
-/** `text` is the key's value: a list of features, 0 for none, 1 for the usual ones. */
+/** Parses the key's value, which is a list of features, 0 for none or 1 for the defaults. */
 export function hotplugFeatures(text: string | undefined): ReadonlySet<HotplugFeature> {
   if (text === undefined || text === '1') return new Set(usual);
   if (text === '0') return new Set();

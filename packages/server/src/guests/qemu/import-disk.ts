@@ -1,7 +1,7 @@
 /**
- * New disks filled from an image that is there already: `scsi0: local:0,import-from=local:import/debian.qcow2`, also
- * from inside an OVA: `import-from=local:import/web.ova/disk1.vmdk`. Images that people have brought along are only
- * read in a sandbox, see storage/import/foreign-image.ts.
+ * Creates a disk from an existing image, as in `scsi0:
+ * local:0,import-from=local:import/debian.qcow2`. The image may also be inside an OVA, as in `import-from=local:import/web.ova/disk1.vmdk`.
+ * User-supplied images are untrusted and are read only in a sandbox. See storage/import/foreign-image.ts.
  */
 
 import { stat } from 'node:fs/promises';
@@ -27,24 +27,24 @@ import { demandFree } from '../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 
 export interface ImportRequest {
-  /** Configuration key of the disk, for messages. */
+  /** Config key of the disk, used in messages. */
   readonly key: string;
-  /** Volume id, file in an OVA, or for root a path of the host. */
+  /** A volume ID, a file inside an OVA, or a host path (root only). */
   readonly source: string;
   readonly storage: string;
   readonly format: VolumeFormat;
   readonly onStaged: (path: string) => void;
-  /** Called once the new volume is there. */
+  /** Called once the new volume exists. */
   readonly onPlaced: (volid: string) => void;
 }
 
 interface Origin {
   readonly size: ForeignImageSize;
-  /** Gives the disk to `work` in a form that is safe to read. */
+  /** Calls `work` with an image source that is safe to read. */
   read(work: (source: ImageSource) => Promise<void>): Promise<void>;
 }
 
-/** Makes a volume as large as the source and copies the source into it. */
+/** Allocates a volume of the same size as the source and copies the source into it. */
 export async function importVolume(
   services: GuestServices,
   vmid: number,
@@ -73,7 +73,7 @@ export async function importVolume(
   return { volid, size: (await services.storage.info(volid)).size };
 }
 
-/** That of the new volume and, when it is on one, that of the source. */
+/** Returns the target storage and, unless the source is a host path, the source storage. */
 function storagesOf({ source, storage }: ImportRequest): string[] {
   return source.startsWith('/') ? [storage] : [storage, source.slice(0, source.indexOf(':'))];
 }
@@ -116,7 +116,8 @@ async function foreign(
   return {
     size,
     async read(work) {
-      // Not the spool: that is the gateway's, and closed to the sandbox.
+      // The spool directory cannot be used because it belongs to the gateway and is not accessible from the
+      // sandbox.
       const folder = stagingPath(paths.run);
       context.undo(stagedFileUndo, { path: folder });
       await withImageServer(image, folder, context.signal, work);
@@ -124,7 +125,7 @@ async function foreign(
   };
 }
 
-/** A disk inside the OVA at `path`, checked against the manifest. */
+/** Locates a disk inside the OVA at `path` and verifies it against the manifest. */
 async function memberOf(
   path: string,
   member: string,
@@ -147,7 +148,10 @@ async function memberOf(
   return { name, path, format, range };
 }
 
-/** Only root gets here (see qemu-permissions.ts). The content says the format only where the name does not. */
+/**
+ * Resolves a host path, which only root may import (see qemu-permissions.ts). The format is detected from the
+ * content only if the file name has no extension.
+ */
 async function hostFile({ key, source }: ImportRequest, context: ChangeContext): Promise<ForeignImage> {
   const [, archive, member] = /^(.+\.ova)\/([^/]+)$/i.exec(source) ?? [];
   const path = archive ?? source;

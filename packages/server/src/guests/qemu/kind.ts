@@ -1,4 +1,4 @@
-/** Virtual machines, as the operations see them that are the same for every kind of guest. */
+/** Implements `GuestKind` for VMs, the interface used by operations common to all guest types. */
 import { qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { fillImageVolume } from '../core/copy/volume-copy.ts';
 import type { GuestKind } from '../core/guest-kind.ts';
@@ -18,7 +18,7 @@ export const qemuKind: GuestKind = {
   namesAnywhere,
   inSnapshot,
   disksOf,
-  // The format stands in the volume's name.
+  // Drop the `format` option because the volume name implies it.
   onVolume(key, text, volid, size) {
     const { format: _format, ...drive } = parseDrive(key, text);
     const sized = size === undefined || key.startsWith('unused') ? {} : { size };
@@ -28,10 +28,11 @@ export const qemuKind: GuestKind = {
   cleanUpAfter: ({ paths, settings }, vmid) => cleanUpAfter(paths, settings.controlGroup, vmid),
   isLinkable: ({ linkedClone, snapshotClone }, format, of) =>
     (of === 'snapshot' ? snapshotClone : linkedClone).includes(format),
-  // Clients name a format without asking whether the storage holds it; the state of a TPM is always raw.
+  // Clients request a format without checking that the storage supports it, so fall back to one that it does.
+  // TPM state is always raw.
   copyFormat({ key, format }, { imageFormats }, wanted) {
     const wish = key === 'tpmstate0' ? 'raw' : (wanted ?? format);
-    // What is encrypted stays so.
+    // An encrypted disk never falls back to an unencrypted format.
     if (wish === 'luks') return imageFormats.find((one) => one === wish);
     return (
       imageFormats.find((one) => one === wish) ?? imageFormats.find((one) => qemuKind.formats.includes(one))

@@ -1,18 +1,18 @@
-/** Facts about the QEMU of this machine, found once a process. */
+/** Detects properties of this node's QEMU installation. The version is looked up once per process. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 
 export const qemuProgram = '/usr/bin/qemu-system-x86_64';
-/** Debian's package ovmf. */
+/** Firmware directory of Debian's ovmf package. */
 export const ovmfFolder = '/usr/share/OVMF';
 
 let known: Promise<string> | undefined;
 
 /**
- * Version of the installed QEMU, `7.2.9`. Asking it takes 20 ms or more, so the answer is kept in `cacheFile` together
- * with what tells that the program changed.
+ * Returns the installed QEMU version, such as `7.2.9`. Running QEMU takes at least 20 ms, so the result is
+ * cached in `cacheFile` until the mtime or size of the binary changes.
  */
 export function qemuVersion(cacheFile: string): Promise<string> {
   known ??= findVersion(cacheFile).catch((error: unknown) => {
@@ -33,15 +33,15 @@ async function findVersion(cacheFile: string): Promise<string> {
   return found;
 }
 
-/** io_uring can be used: the kernel has it and has not switched it off (sysctl kernel.io_uring_disabled). */
+/** Returns true if the kernel supports io_uring and has not disabled it (sysctl kernel.io_uring_disabled). */
 export function hasIoUring(): boolean {
   const disabled = readTextIfPresent('/proc/sys/kernel/io_uring_disabled')?.trim();
   const [major = 0, minor = 0] = readFileSync('/proc/sys/kernel/osrelease', 'utf8').split('.').map(Number);
-  // 5.15 is the first kernel without known hangs of QEMU's io_uring.
+  // 5.15 is the first kernel with no known io_uring hangs in QEMU.
   return (disabled === undefined || disabled === '0') && (major > 5 || (major === 5 && minor >= 15));
 }
 
-/** Maker and width of addresses of the node's CPUs, as far as the kernel tells. */
+/** Returns the vendor and physical address width of the node's CPUs, if the kernel reports them. */
 export function cpuFacts(): { readonly cpuVendor?: 'intel' | 'amd'; readonly addressBits?: number } {
   const [first = ''] = (readTextIfPresent('/proc/cpuinfo') ?? '').split('\n\n');
   const vendor = first.includes('GenuineIntel')

@@ -1,4 +1,4 @@
-/** Growing disks, and whether there is room for new ones. */
+/** Grows disks and checks that there is enough free space for new ones. */
 
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -20,8 +20,8 @@ import { isRunning } from './lifecycle/process.ts';
 import { rootNode } from './qmp/block-graph.ts';
 
 /**
- * Refuses a new disk larger than what is free on its storage. Volumes are thin, so a smaller one may still not fit
- * later; but this one never could.
+ * Throws if a new disk is larger than the free space on its storage. Volumes are thin-provisioned, so a
+ * smaller disk may still run out of space later, but a larger one could never fit.
  */
 export async function demandRoomFor(
   services: GuestServices,
@@ -52,7 +52,7 @@ function noRoom(what: AnyText, storage: string, wanted: number, available: numbe
 
 export interface ResizeRequest {
   readonly disk: string;
-  /** `40G`, or `+10G`. */
+  /** An absolute size such as `40G`, or an increment such as `+10G`. */
   readonly size: string;
   readonly digest?: string | undefined;
   readonly skiplock?: boolean | undefined;
@@ -62,12 +62,15 @@ interface ResizeTarget {
   readonly guest: StoredGuest;
   readonly drive: DriveValue;
   readonly storage: string;
-  /** Bytes. */
+  /** Current and requested size in bytes. */
   readonly present: number;
   readonly wanted: number;
 }
 
-/** The disk that is meant, and its size then. Throws for what cannot grow, or not by so much. */
+/**
+ * Resolves the disk to resize and its new size. Throws if the disk cannot be resized or the storage lacks the
+ * free space.
+ */
 export async function resizeTarget(
   services: GuestServices,
   vmid: number,
@@ -110,7 +113,7 @@ export async function resizeDisk(
       return context.log(msg('storage.sameSize')`${request.disk} already has this size`);
     const running = isRunning(paths, vmid);
     await storage.resize(drive.file, wanted, running);
-    // QEMU holds the image of a running guest and grows it itself.
+    // QEMU has the image of a running VM open and must resize it itself.
     if (running) {
       await withQmp(services, vmid, async (qmp) => {
         const node = await rootNode(qmp, request.disk);

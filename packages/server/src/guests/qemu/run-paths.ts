@@ -1,27 +1,30 @@
-/** Sockets and files of one QEMU guest of this node. */
+/** Paths of the sockets and runtime files of a VM on this node. */
 import { join } from 'node:path';
 import type { DataPaths } from '../../host/paths.ts';
 import { type GuestRunPaths, guestRunPaths } from './command-line/host-input.ts';
 
 export interface QemuRunPaths extends GuestRunPaths {
-  /** What QEMU writes to its standard output and error. */
+  /** Log file for QEMU's stdout and stderr. */
   readonly log: string;
-  /** Through which the guest's memory goes while it is saved or loaded. */
+  /** Socket that carries the VM state while it is being saved or loaded. */
   readonly state: string;
-  /** Variables of a UEFI guest that has no volume for them. */
+  /** Temporary UEFI variable store for a VM without an EFI disk. */
   readonly efiVars: string;
-  /** Socket of the guest's TPM, and the pid file of the swtpm behind it. */
+  /** Socket of the VM's TPM. `tpmPid` is the PID file of its swtpm process. */
   readonly tpm: string;
   readonly tpmPid: string;
-  /** Socket of the virtiofsd behind a key such as `virtiofs0`. */
+  /** Returns the virtiofsd socket for a key such as `virtiofs0`. */
   virtiofs(key: string): string;
-  /** Socket by which a backup reads the disks. */
+  /** NBD socket through which a backup reads the disks. */
   readonly nbd: string;
-  /** Names the hook script that waits for the end of this QEMU. */
+  /** File that records the hook script to run when this QEMU exits. */
   readonly hook: string;
-  /** Why changes of the running guest wait for its next start: guests/core/config/pending-reasons.ts. */
+  /**
+   * File that records why changes are pending until the next start. See
+   * guests/core/config/pending-reasons.ts.
+   */
   readonly waiting: string;
-  /** PCI functions that the guest has, and huge pages that were taken for it; both as JSON. */
+  /** JSON files that record the VM's reserved PCI functions and allocated huge pages. */
   readonly hostpci: string;
   readonly hugepages: string;
 }
@@ -34,7 +37,7 @@ export function qemuRunPaths(paths: DataPaths, vmid: number): QemuRunPaths {
     efiVars: join(paths.qemuRun, `${vmid}.efivars`),
     tpm: join(paths.qemuRun, `${vmid}.tpm`),
     tpmPid: join(paths.qemuRun, `${vmid}.tpm-pid`),
-    // Short, as all sockets here: see guestRunPaths.
+    // Socket names are kept short because of the path length limit. See `guestRunPaths`.
     virtiofs: (key) => join(paths.qemuRun, `${vmid}.vfs${key.slice('virtiofs'.length)}`),
     nbd: join(paths.qemuRun, `${vmid}.nbd`),
     hook: join(paths.qemuRun, `${vmid}.hookscript`),

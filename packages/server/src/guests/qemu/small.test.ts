@@ -68,7 +68,7 @@ test("QEMU's lists of machines and processors", () => {
     'pc                   Standard PC (alias of pc-i440fx-7.2)\npc-i440fx-2.12       Standard PC\npc-q35-7.2           Standard PC\n',
   );
   expect(machines.map((one) => one.id)).toEqual(['pc-q35-7.2', 'pc-i440fx-2.12']);
-  // From version 9 on, QEMU does not say the architecture.
+  // Since version 9, QEMU no longer prints the architecture prefix.
   for (const start of ['x86 ', '  ']) {
     const models = ['EPYC                  (alias)', 'EPYC-v2  x', 'Skylake-Server  y', 'qemu64', 'max  z'];
     const list = models.map((model) => `${start}${model}\n`).join('');

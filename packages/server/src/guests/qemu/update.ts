@@ -1,4 +1,4 @@
-/** Changing a QEMU guest's configuration. */
+/** Updates the config of a VM. */
 
 import { join } from 'node:path';
 import { digestMismatch, messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -41,17 +41,19 @@ import { qemuVersion } from './qemu-facts.ts';
 
 export interface UpdateOptions {
   readonly change: ConfigChange;
-  /** Refuse when the document has another digest. */
+  /** If set, the update is rejected unless the config has this digest. */
   readonly digest?: string | undefined;
   readonly skiplock?: boolean | undefined;
   readonly author: string;
 }
 
 /**
- * Carries out a change: makes volumes, merges, stores, removes volumes that the caller wants gone. For a running guest
- * what touches its hardware is written to [PENDING] first, and then changed in QEMU as far as that can be; the rest
- * waits for the next start. Resolves with what was tried in the running guest and did not work, by key; nothing of that
- * is lost, it waits too.
+ * Applies a config change. Creates new volumes, merges and stores the config, and removes the volumes that
+ * the caller asked to delete.
+ *
+ * For a running VM, hardware changes are first written to [PENDING] and then hotplugged where possible. The
+ * rest stay pending until the next start. Returns the hotplug failures by key. Those changes also stay
+ * pending.
  */
 export async function updateGuest(
   services: GuestServices,
@@ -82,7 +84,7 @@ export async function updateGuest(
   });
 }
 
-/** Says in a rehearsal what updateGuest would write and do: volumes are named by their size, not made. */
+/** Dry-run counterpart of `updateVm`. New volumes are reported by size and are not created. */
 export async function planUpdate(
   services: GuestServices,
   vmid: number,
@@ -99,7 +101,7 @@ export async function planUpdate(
     rehearsed('changes the running guest as far as it takes it; the rest waits for its next start');
 }
 
-/** The guest as it is, when this change may be made now. */
+/** Reads the VM's config, and throws if the change is not allowed right now. */
 function changeableGuest(services: GuestServices, vmid: number, options: UpdateOptions): StoredGuest {
   const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
   if (options.digest !== undefined && options.digest !== guest.digest) throw digestMismatch();
@@ -108,7 +110,7 @@ function changeableGuest(services: GuestServices, vmid: number, options: UpdateO
   return guest;
 }
 
-/** With `hotplug: cloudinit` a running guest finds what has changed on its cloud-init disc at once. */
+/** Regenerates the cloud-init image of a running VM immediately if `hotplug` includes `cloudinit`. */
 async function showCloudInit(
   services: GuestServices,
   vmid: number,
@@ -152,14 +154,20 @@ async function prepareValues(
   return values;
 }
 
-/** `virtio,bridge=vmbr1` without a MAC keeps the network device's address. */
+/**
+ * Keeps a device's existing MAC address if the new value, such as `virtio,bridge=vmbr1`, does not specify
+ * one.
+ */
 function keepMac(store: ConfigStore, text: string, before: string | undefined): string {
   if (/([0-9a-f]{2}:){5}[0-9a-f]{2}/i.test(text) || before === undefined) return withMac(text, store);
   const mac = /([0-9a-f]{2}:){5}[0-9a-f]{2}/i.exec(before)?.[0];
   return withMac(mac ? `${text},macaddr=${mac}` : text, store);
 }
 
-/** `scsi0: local:32` on a disk that exists would replace it; with its own volume only options change. */
+/**
+ * Carries over the stored `size` if the new value refers to the same volume and only changes options. A value
+ * such as `local:32` replaces the disk and is returned unchanged.
+ */
 function withPresentVolume(key: string, text: string, before: string | undefined): string {
   const drive = parseDrive(key, text);
   if (before === undefined || newVolumeRequest(drive)) return text;

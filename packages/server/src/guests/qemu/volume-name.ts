@@ -1,8 +1,13 @@
-/** Names for volumes of a guest that are no numbered disks: `vm-100-cloudinit`, `vm-100-state-before`. */
+/**
+ * Builds the names of VM volumes other than numbered disks, such as `vm-100-cloudinit` and
+ * `vm-100-state-before`.
+ */
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import type { StorageDriver } from '../../storage/driver.ts';
 
-/** The name as a new volume gets it: with its format at the end, where names of the storage have that. */
+/**
+ * Returns the name for a new volume. The format is appended as an extension if the storage uses extensions.
+ */
 export function volumeName(
   driver: StorageDriver,
   vmid: number,

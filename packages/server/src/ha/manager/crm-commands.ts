@@ -1,4 +1,4 @@
-/** Lines of `ha/crm_commands`: what users ask of the manager. */
+/** Parses and formats the lines of `ha/crm_commands`, the queue of user requests to the HA manager. */
 
 export type CrmCommand =
   | { readonly kind: 'migrate' | 'relocate'; readonly sid: string; readonly node: string }
@@ -7,7 +7,7 @@ export type CrmCommand =
   | { readonly kind: 'disarm'; readonly mode: 'freeze' | 'ignore' }
   | { readonly kind: 'arm' };
 
-/** Undefined for a line that is none. */
+/** Returns undefined if the line is not a valid command. */
 export function parseCrmCommand(line: string): CrmCommand | undefined {
   const [word, first = '', second = ''] = line.trim().split(/\s+/);
   switch (word) {

@@ -1,6 +1,6 @@
 /**
- * Which node manages HA. The lock keeps two managers from working against each other; nothing depends on it for its safety, since each
- * of their decisions is a transaction of its own.
+ * Elects the node that runs the HA manager. The lock keeps two managers from interfering with each other.
+ * Safety does not depend on it, because each decision is a separate transaction.
  */
 
 import { keys, put, read, readAll, remove, sightPrefixes, unchanged } from '../../cluster/fencing/keys.ts';
@@ -9,12 +9,12 @@ import type { EtcdClient } from '../../config-store/etcd/client.ts';
 import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
 import { toNumber } from '../../config-store/etcd/wire.ts';
 
-/** Milliseconds without a sign of the holder after which another node takes its place. */
+/** Time without a renewal after which another node may take over the lock. */
 const holdTime = 5000;
 const patience = 2000;
 
 export class ManagerLock {
-  /** Revision of this node's last entry; 0 without the lock. */
+  /** Revision of this node's last write to the lock key, or 0 if it does not hold the lock. */
   private revision = 0;
 
   constructor(

@@ -1,4 +1,4 @@
-/** One round of the manager: reads the world, and works out the next status. */
+/** Runs one round of the manager, which reads the cluster state and computes the next status. */
 import type { Configuration } from '../configuration.ts';
 import type { ManagerEnv, Revised } from '../env.ts';
 import { type EffectiveRules, effectiveRules } from '../placement/effective-rules.ts';
@@ -20,7 +20,7 @@ export interface RoundResult {
   readonly failures: readonly NodeFailure[];
 }
 
-/** What all parts of a round work with. */
+/** State shared by all steps of a round. */
 export interface RoundView {
   readonly env: ManagerEnv;
   readonly configuration: Configuration;
@@ -33,7 +33,7 @@ export interface RoundView {
   readonly options: ManagerOptions;
 }
 
-/** A service goes through several states in one round, but never so many. */
+/** Upper bound on the state transitions of a service in one round. It is never reached in practice. */
 const mostSteps = 6;
 
 export class ManagerRound {
@@ -90,7 +90,7 @@ export class ManagerRound {
     };
   }
 
-  /** Nodes whose services have turned out in this round to run there no longer. */
+  /** Returns the nodes whose services were confirmed as fenced in this round. */
   private failures(): NodeFailure[] {
     const { fenced } = this.steps;
     return [...new Set(fenced.values())].map((node) => {
@@ -110,22 +110,26 @@ export class ManagerRound {
     return command;
   }
 
-  /** Commands for nodes and for HA as a whole; those for services come after new services have been added. */
+  /**
+   * Applies a command for a node or for HA as a whole. Service commands are applied later, after new services
+   * have been added.
+   */
   private obey(command: CrmCommand): void {
     if (command.kind === 'maintenance') this.view.nodes.request(command.node, command.on);
     if (command.kind === 'disarm') this.disarm = { mode: command.mode, state: 'disarming' };
     if (command.kind === 'arm') this.disarm = undefined;
   }
 
-  /** Adds services that are new, and forgets those that HA no longer has to care for. */
+  /** Adds newly configured services and removes those that HA no longer manages. */
   private syncWithConfiguration(): void {
     const { configuration, services, env } = this.view;
     const load = env.load();
-    // As in all later rounds.
+    // Use the same order as all later rounds.
     const ordered = [...configuration.services].sort(([a], [b]) => (a < b ? -1 : 1));
     for (const [sid, { state, node }] of ordered) {
       if (state === 'ignored' || node === undefined || services.get(sid)) continue;
-      // Guests that run already have their place before others look for one.
+      // Mark running guests as started immediately, so that the placement of other guests takes them into
+      // account.
       const start = isRunning(load, sid, node) ? 'started' : 'request_start';
       services.add(sid, state === 'started' ? start : 'request_stop', node);
     }
@@ -137,7 +141,10 @@ export class ManagerRound {
     }
   }
 
-  /** Waits for what is under way, then lets go of all services, then of the agents' protection. */
+  /**
+   * Advances disarming. It waits for ongoing operations, then freezes or removes all services, and then waits
+   * for the agents to release their protection.
+   */
   private proceedDisarming({ mode, state }: Disarm): void {
     if (state === 'disarmed') return;
     const { services, nodes } = this.view;
@@ -164,7 +171,7 @@ const isUnderWay: ReadonlySet<string> = new Set([
 
 const known = new WeakMap<Configuration, { readonly nodes: string; readonly rules: EffectiveRules }>();
 
-/** Worked out anew only when something has changed. */
+/** Returns the effective rules, cached until the config or the node list changes. */
 function rulesOf(configuration: Configuration, nodes: readonly string[]): EffectiveRules {
   const key = nodes.join(' ');
   const before = known.get(configuration);

@@ -1,8 +1,10 @@
 /**
- * The manager of high availability: one node of the cluster has the part at a time. Each round it compares what users want
- * with what nodes and agents report, and orders the next step of each service in `ha/manager_status`. Agents carry it out.
+ * The HA manager runs on one node of the cluster at a time. In each round it compares the requested state
+ * with what the nodes and agents report, and writes the next order for each service to `ha/manager_status`.
+ * The agents execute these orders.
  *
- * The manager may end at any moment: what it has to remember stands in the status. What it keeps in memory only delays things.
+ * The manager may die at any time, so all essential state is stored in the status. Losing its in-memory state
+ * only causes delays.
  */
 import type { ManagerEnv } from '../env.ts';
 import type { ManagerStatus } from '../status.ts';
@@ -10,31 +12,34 @@ import { ManagerRound } from './manager-round.ts';
 
 export type ManagerRole = 'wait_for_quorum' | 'slave' | 'master' | 'lost_manager_lock';
 
-/** Seconds. */
+/** All values are in seconds. */
 export interface ManagerOptions {
-  /** How long a node has to be silent before its services are marked for fencing. Safety rests on `isFenced` alone. */
+  /**
+   * Time a node must be silent before its services are marked for fencing. Safety depends only on `isFenced`,
+   * not on this delay.
+   */
   readonly fenceDelay: number;
-  /** Pause after a failed move that the manager itself has ordered. */
+  /** Delay before retrying a failed move that the manager itself ordered. */
   readonly moveRetry: number;
-  /** What one round of `ha-auto-rebalance-hold-duration` stands for. */
+  /** Length of one round of `ha-auto-rebalance-hold-duration`. */
   readonly balanceRound: number;
 }
 
 export const defaultManagerOptions: ManagerOptions = { fenceDelay: 0, moveRetry: 60, balanceRound: 10 };
 
-/** What a manager remembers between rounds. Times of `env.now()`. */
+/** In-memory state that the manager keeps between rounds. Times are values of `env.now()`. */
 export interface ManagerMemory {
-  /** When a node was first seen offline. */
+  /** Time at which each node was first seen offline. */
   readonly offlineSince: Map<string, number>;
-  /** When the move or the stop of a service has failed. */
+  /** Time at which the move or stop of each service failed. */
   readonly failedMoves: Map<string, number>;
-  /** What the log has last said of services for which nothing can be done. */
+  /** Last message logged for each service that cannot make progress. */
   readonly waiting: Map<string, string>;
-  /** Since when the nodes have been loaded unevenly. */
+  /** Time since which the load has been imbalanced. */
   imbalancedSince: number | undefined;
 }
 
-/** Seconds between two writes when nothing has changed: shows that the manager lives. */
+/** Interval at which an unchanged status is rewritten to show that the manager is alive. */
 const signOfLife = 10;
 
 export class Manager {
@@ -60,14 +65,14 @@ export class Manager {
     if (isWritten) for (const failure of failures) env.reportFailure(failure);
   }
 
-  /** The node is about to end: another one may go on at once. */
+  /** Releases the manager lock before a shutdown, so that another node can take over immediately. */
   async release(): Promise<void> {
     if (this.role !== 'master') return;
     this.take('slave');
     await this.env.releaseManagerLock();
   }
 
-  /** A cluster without HA costs nothing. */
+  /** Returns whether HA is in use. The manager does no work in a cluster without HA. */
   private isNeeded(): boolean {
     return (
       this.env.managerStatus() !== undefined ||

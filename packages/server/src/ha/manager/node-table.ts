@@ -1,4 +1,4 @@
-/** The nodes in one round of the manager. */
+/** The state of the nodes during one manager round. */
 import type { ManagerEnv } from '../env.ts';
 import type { AgentMode, ManagerStatus, NodeState } from '../status.ts';
 import type { ManagerMemory, ManagerOptions } from './manager.ts';
@@ -7,7 +7,7 @@ import type { ServiceTable } from './service-table.ts';
 export class NodeTable {
   /** All nodes of the cluster. */
   readonly members: readonly string[];
-  /** Those whose heartbeats arrive. */
+  /** Nodes whose heartbeats are being received. */
   readonly online: readonly string[];
   private readonly before: Readonly<Record<string, NodeState>>;
   private readonly maintenance: Set<string>;
@@ -35,7 +35,7 @@ export class NodeTable {
     return this.online.includes(node);
   }
 
-  /** Silent for long enough that its services have to be started elsewhere. */
+  /** Returns whether the node has been silent long enough that its services must be recovered elsewhere. */
   isLost(node: string): boolean {
     const since = this.memory.offlineSince.get(node);
     return since !== undefined && this.env.now() - since >= this.options.fenceDelay;
@@ -49,7 +49,7 @@ export class NodeTable {
     return this.maintenance.has(node) || this.agentMode(node) === 'maintenance';
   }
 
-  /** Nodes that may get services. Read anew by each question, since commands change it. */
+  /** Nodes that may receive services. Recomputed on each access, because commands can change it. */
   get available(): readonly string[] {
     return this.online.filter((node) => !this.isInMaintenance(node) && this.agentMode(node) === 'active');
   }

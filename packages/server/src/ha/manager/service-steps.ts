@@ -1,4 +1,4 @@
-/** The steps of services from state to state, as the manager orders them. */
+/** The state machine that the manager runs for each HA service. */
 import type { ServiceConfig } from '../configuration.ts';
 import { isRunning } from '../placement/load.ts';
 import type { AgentResult, ServiceState, ServiceStatus } from '../status.ts';
@@ -8,7 +8,7 @@ import type { Particulars } from './service-table.ts';
 
 type ServiceCommand = Extract<CrmCommand, { readonly sid: string }>;
 
-/** States in which a service needs its node: when that is lost, it has to be started elsewhere. */
+/** States in which a service depends on its node, and must be recovered elsewhere if that node is lost. */
 const needsNode: ReadonlySet<ServiceState> = new Set([
   'request_start',
   'request_start_balance',
@@ -21,12 +21,15 @@ const needsNode: ReadonlySet<ServiceState> = new Set([
 const moving: ReadonlySet<ServiceState> = new Set(['migrate', 'relocate', 'request_start_balance']);
 
 export class ServiceSteps {
-  /** Services that turned out not to run on their failed nodes any longer, and these nodes. */
+  /** Services that were confirmed as fenced in this round, each with its failed node. */
   readonly fenced = new Map<string, string>();
 
   constructor(private readonly view: RoundView) {}
 
-  /** Notes a user's command; it is obeyed when the service is started or stopped. */
+  /**
+   * Validates and records a user's command. It is executed once the service is in the started or stopped
+   * state.
+   */
   command(command: ServiceCommand): void {
     const { services, nodes, placement } = this.view;
     const refuse = (reason: string) =>
@@ -48,7 +51,7 @@ export class ServiceSteps {
     for (const sid of group) services.note(sid, { cmd: [command.kind, command.node] });
   }
 
-  /** One step of each service. False: nothing has changed. */
+  /** Advances each service by one step. Returns false if nothing changed. */
   advance(isDisarming: boolean): boolean {
     const { services, configuration } = this.view;
     const before = services.changes;
@@ -88,7 +91,10 @@ export class ServiceSteps {
     }
   }
 
-  /** Its guest belongs to another node than the manager has written down: the user, or an earlier manager, has moved it. */
+  /**
+   * Updates the status of a service whose guest is on a different node than recorded, because the user or a
+   * previous manager moved it.
+   */
   private adopt(sid: string, status: ServiceStatus, config: ServiceConfig, owner: string): void {
     this.log('info', `service '${sid}' belongs to node '${owner}' now`);
     const state = status.state === 'stopped' || status.state === 'error' ? status.state : resumed(config, {});
@@ -103,7 +109,9 @@ export class ServiceSteps {
     return true;
   }
 
-  /** The agent of its node restarts and asks that the manager leaves everything as it is. */
+  /**
+   * Freezes the service while the agent on its node is restarting, so that the manager leaves it untouched.
+   */
   private freeze(sid: string, status: ServiceStatus): boolean {
     const { nodes } = this.view;
     const isSteady = ['request_start', 'started', 'request_stop', 'stopped'].includes(status.state);
@@ -121,7 +129,7 @@ export class ServiceSteps {
   private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { configuration, nodes, placement, env } = this.view;
     if (config.state !== 'started') return this.change(sid, 'request_stop');
-    // It moves live if it has to.
+    // The guest is already running. If it has to move, it is migrated live later.
     if (isRunning(env.load(), sid, status.node)) return this.change(sid, 'started', kept(status));
     const mayStay =
       nodes.available.includes(status.node) && placement.refusal(sid, status.node) === undefined;
@@ -146,16 +154,16 @@ export class ServiceSteps {
     const result = this.resultOf(sid, status);
     if (result && result.exit_code !== 0) return this.startFailed(sid, status, config);
     if (result && !status.running) services.note(sid, { running: 1, failed_nodes: undefined });
-    // It is being started: that ends first, unless its node no longer does such things.
+    // Let the pending start finish first, unless the node is no longer available.
     if (!result && nodes.available.includes(status.node)) return;
-    // The agent of a node that shuts down stops its services itself, and others take them over.
+    // The agent of a node that is shutting down stops its own services, and other nodes then take them over.
     if (nodes.agentMode(status.node) === 'shutdown') return;
     if (command)
       return this.obey(sid, status, argument, command === 'migrate' ? this.usualMove(sid) : 'relocate');
     this.improve(sid, services.get(sid) ?? status, config);
   }
 
-  /** The agent has tried as often as it may. */
+  /** Handles a start that failed after the agent used up its retries. */
   private startFailed(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { placement, services } = this.view;
     const failed = [...(status.failed_nodes ?? []), status.node];
@@ -181,7 +189,7 @@ export class ServiceSteps {
       if (other !== sid) services.note(other, { cmd: ['migrate', target] });
   }
 
-  /** Looks for a better node than the one where it runs. */
+  /** Moves a running service if there is a better node for it. */
   private improve(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { services, nodes, placement } = this.view;
     const { node, maintenance_node: home } = status;
@@ -200,7 +208,7 @@ export class ServiceSteps {
   }
 
   private requestStop(sid: string, status: ServiceStatus): void {
-    // A stop by force overtakes a shutdown that takes too long.
+    // A forced stop overrides a shutdown that is taking too long.
     if (status.cmd?.[0] === 'stop')
       return this.change(sid, 'request_stop', { timeout: Number(status.cmd[1]) });
     const result = this.resultOf(sid, status);
@@ -211,7 +219,10 @@ export class ServiceSteps {
     this.change(sid, 'error', { running: 1 });
   }
 
-  /** Disabling it is the only way. One that still runs keeps its place until it has ended. */
+  /**
+   * A service leaves the error state only when the user disables it. If it is still running, it keeps its
+   * node until it has stopped.
+   */
   private leaveError(sid: string, { running }: ServiceStatus, { state }: ServiceConfig): void {
     if (state !== 'disabled' || (running && this.hasJustFailed(sid))) return;
     this.change(sid, running ? 'request_stop' : 'stopped');
@@ -227,7 +238,7 @@ export class ServiceSteps {
 
   private obey(sid: string, status: ServiceStatus, target: string, kind: 'migrate' | 'relocate'): void {
     const { nodes, placement } = this.view;
-    // Much may have happened since the command was accepted.
+    // Check again, because the cluster may have changed since the command was accepted.
     const isPossible = nodes.available.includes(target) && placement.refusal(sid, target) === undefined;
     if (target !== status.node && isPossible) return this.order(sid, target, kind);
     this.log('info', `service '${sid}' stays on node '${status.node}'`);
@@ -236,7 +247,7 @@ export class ServiceSteps {
 
   private move(sid: string, status: ServiceStatus): void {
     const result = this.resultOf(sid, status);
-    // After a success the new owner shows up in the configuration, see `step`.
+    // On success, the new owner appears in the config and `step` handles it.
     if (!result || result.exit_code === 0) return;
     this.log('error', `service '${sid}' could not be moved to node '${status.target}'`);
     this.view.memory.failedMoves.set(sid, this.view.env.now());
@@ -251,7 +262,7 @@ export class ServiceSteps {
 
   private fence(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { nodes, env } = this.view;
-    // Silent for a moment only. Its agent starts what the guard has killed in the meantime.
+    // The node was only briefly offline. Its agent restarts any guests that the guard killed in the meantime.
     if (nodes.isOnline(status.node)) return this.change(sid, resumed(config, status), keptInPlace(status));
     if (!env.isFenced(status.node)) return;
     this.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
@@ -259,7 +270,7 @@ export class ServiceSteps {
     this.change(sid, 'recovery', kept(status));
   }
 
-  /** Gives the services of fenced nodes to others. */
+  /** Reassigns the services of fenced nodes to other nodes. */
   async recover(): Promise<void> {
     const { services, configuration, nodes, placement, env } = this.view;
     for (const [sid, status] of services.entries()) {
@@ -282,8 +293,9 @@ export class ServiceSteps {
   }
 
   /**
-   * Moves a service that keeps this one off the only nodes that it may use, and if need be another one before that. What is
-   * left to move follows in the next rounds, as long as the service waits.
+   * Moves away a service whose anti-affinity blocks `sid` from all its possible nodes. If that service is
+   * blocked too, its blocker is moved first. The remaining moves follow in later rounds while `sid` keeps
+   * waiting.
    */
   private makeRoom(sid: string, tried = new Set([sid])): boolean {
     const { nodes, placement, services } = this.view;
@@ -291,7 +303,7 @@ export class ServiceSteps {
       if (placement.refusal(sid, node) !== 'resource-affinity') continue;
       for (const opponent of placement.opponentsOn(sid, node)) {
         const status = services.get(opponent);
-        // One that is moving already makes room by itself.
+        // A blocker that is already moving will free the node anyway.
         if (status?.target !== undefined && status.target !== node) return true;
         if (
           tried.has(opponent) ||
@@ -324,7 +336,7 @@ export class ServiceSteps {
     this.change(sid, kind, { target, ...particulars });
   }
 
-  /** Containers cannot move while they run. */
+  /** Returns the default kind of move. Containers cannot be migrated live. */
   private usualMove(sid: string): 'migrate' | 'relocate' {
     return sid.startsWith('vm:') ? 'migrate' : 'relocate';
   }
@@ -345,7 +357,7 @@ export class ServiceSteps {
     this.view.services.change(sid, state, particulars);
   }
 
-  /** Says once why nothing happens. */
+  /** Logs why a service cannot make progress, once per reason. */
   private wait(sid: string, reason: string): void {
     const { waiting } = this.view.memory;
     if (waiting.get(sid) === reason) return;
@@ -360,19 +372,25 @@ export class ServiceSteps {
 
 const wanted = ({ state }: ServiceConfig): ServiceState => (state === 'started' ? 'started' : 'request_stop');
 
-/** For a service that is left where it was: a guest that does not run yet is placed first. */
+/**
+ * Returns the state in which a service resumes on its current node. A guest that is not running goes through
+ * placement first.
+ */
 function resumed(config: ServiceConfig, { running }: Pick<ServiceStatus, 'running'>): ServiceState {
   if (config.state !== 'started') return 'request_stop';
   return running ? 'started' : 'request_start';
 }
 
-/** Also that it had its place there, and goes on in it. */
+/**
+ * Like `persistentDetails`, but also records whether the service was running, so that it resumes on the same
+ * node.
+ */
 const keptInPlace = (status: ServiceStatus): Particulars => ({
   ...kept(status),
   running: status.state === 'started' || moving.has(status.state) ? 1 : status.running,
 });
 
-/** What outlives a change of state, unless it has been done. */
+/** Returns the status fields that carry over to the next state until they have been acted on. */
 function kept(status: ServiceStatus | undefined): Particulars {
   if (!status) return {};
   const { cmd, failed_nodes, maintenance_node } = status;

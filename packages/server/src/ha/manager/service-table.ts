@@ -1,15 +1,15 @@
-/** The services of one round of the manager: their status as it changes, and the room that they take on the nodes. */
+/** Tracks the status of the services during one manager round, and the capacity they use on each node. */
 import type { ManagerEnv, Revised } from '../env.ts';
 import type { Seat } from '../placement/placement.ts';
 import type { Usage } from '../placement/usage.ts';
 import type { ManagerStatus, ServiceState, ServiceStatus } from '../status.ts';
 
-/** What goes along with a new state; all else of the old status ends with it. */
+/** Status fields that accompany a new state. All other fields of the old status are dropped. */
 export type Particulars = {
   readonly [Key in keyof Omit<ServiceStatus, 'state' | 'uid'>]?: ServiceStatus[Key] | undefined;
 };
 
-/** States in which a guest runs, may still run, or is about to. */
+/** States in which a guest is running, may still be running, or is about to start. */
 const seated: ReadonlySet<ServiceState> = new Set([
   'started',
   'request_stop',
@@ -17,23 +17,26 @@ const seated: ReadonlySet<ServiceState> = new Set([
   'migrate',
   'relocate',
   'freeze',
-  // Its node may return before it was proven dead.
+  // The node may come back before it is proven dead.
   'fence',
 ]);
 
-/** A service in error runs only if it could not be stopped. */
+/**
+ * Returns whether the service counts toward its node's load. A service in the error state is running only if
+ * it could not be stopped.
+ */
 const takesRoom = ({ state, running }: ServiceStatus): boolean =>
   seated.has(state) || (state === 'error' && running === 1);
 
 export class ServiceTable {
   readonly seats = new Map<string, Seat>();
-  /** Nodes that have the load of a service. */
+  /** Nodes that each service's load is counted on. */
   private readonly places = new Map<string, readonly string[]>();
   private readonly services: Map<string, ServiceStatus>;
   private readonly revision: number;
   private orders = 0;
 
-  /** Grows with each order. */
+  /** Counter that increases with every new order. */
   get changes(): number {
     return this.orders;
   }
@@ -72,7 +75,7 @@ export class ServiceTable {
     this.env.log('info', `removing stale service '${sid}' (${reason})`);
   }
 
-  /** A new order for the agent: everything that is not in `particulars` is forgotten, except the node. */
+  /** Issues a new order to the agent. Only the node and the fields in `details` are kept. */
   change(sid: string, state: ServiceState, particulars: Particulars = {}): void {
     const before = this.services.get(sid);
     if (!before) return;
@@ -83,7 +86,7 @@ export class ServiceTable {
     this.env.log('info', `service '${sid}': ${change}${detailsOf(before, after)}`);
   }
 
-  /** Notes something about the present order. */
+  /** Updates fields of the current order without issuing a new one. */
   note(sid: string, particulars: Particulars): void {
     const before = this.services.get(sid);
     if (before) this.put(sid, withoutEmpty({ ...before, ...particulars }));
@@ -103,7 +106,7 @@ export class ServiceTable {
     if (!takesRoom(status)) return;
     const { node, target, state } = status;
     this.seats.set(sid, { node, target });
-    // Both nodes have the load of a guest on its way.
+    // A moving guest counts toward the load of both nodes.
     const isLeaving = state === 'migrate' || state === 'relocate';
     const places = target === undefined ? [node] : isLeaving ? [node, target] : [target];
     this.places.set(sid, places);
@@ -116,20 +119,26 @@ export class ServiceTable {
     this.seats.delete(sid);
   }
 
-  /** Unique among all that were ever written: a status that is not written leaves no trace. */
+  /**
+   * Returns an order ID that is unique among all stored statuses. Reusing an ID from a status that was never
+   * written is harmless.
+   */
   private nextUid(): string {
     return `${(this.revision + 1).toString(36)}.${this.orders++}`;
   }
 }
 
-/** In the form of Proxmox VE, whose logs people search: the node where the service has got its place, or to which it goes. */
+/**
+ * Returns the log suffix with the service's new node or its move target. The format matches Proxmox VE,
+ * because administrators search the logs for it.
+ */
 function detailsOf(before: ServiceStatus, { state, node, target }: ServiceStatus): string {
   if (target !== undefined) return `  (node = ${node}, target = ${target})`;
   const isPlaced = state === 'started' && before.state !== 'freeze' && before.state !== 'fence';
   return isPlaced || node !== before.node ? `  (node = ${node})` : '';
 }
 
-/** As JSON keeps it, so that a status that was read again compares equal. */
+/** Drops undefined fields as JSON does, so that a status compares equal after being written and read back. */
 const withoutEmpty = (status: Particulars & Pick<ServiceStatus, 'state' | 'uid'>): ServiceStatus =>
   Object.fromEntries(
     Object.entries(status).filter(([, value]) => value !== undefined),

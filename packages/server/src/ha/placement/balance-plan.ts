@@ -1,4 +1,7 @@
-/** Migrations that would even out the load, over all guests of the cluster: what a user may look at before it is done. */
+/**
+ * Plans the migrations that would balance the load across all guests of the cluster, so that the user can
+ * preview them.
+ */
 
 import type { Present } from '../forecast.ts';
 import { effectiveRules } from './effective-rules.ts';
@@ -10,7 +13,7 @@ export interface PlannedMove {
   readonly sid: string;
   readonly from: string;
   readonly to: string;
-  /** Afterwards, as a fraction. */
+  /** Imbalance after this move, as a fraction. */
   readonly imbalance: number;
 }
 

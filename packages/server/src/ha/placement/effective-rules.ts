@@ -1,18 +1,19 @@
 /**
- * The rules that count. Rules that contradict each other or that the cluster can never fulfil are left out, all those
- * involved, so that no order of the document decides which one wins. What is left has one answer for each service.
+ * Computes the effective HA rules. Rules that conflict or that the cluster can never satisfy are dropped. All
+ * rules in a conflict are dropped, so the result does not depend on their order in the document. The
+ * remaining rules are unambiguous for each service.
  */
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { NodeRule, ResourceRule, Rule } from '../rules.ts';
 
 export interface EffectiveRules {
-  /** At most one for each service. */
+  /** Node affinity rule by service ID. Each service has at most one. */
   readonly nodeRules: ReadonlyMap<string, NodeRule>;
-  /** Services that have to be on one node, by each of them; the service itself included. */
+  /** For each service, the group of services that must run on the same node, including the service itself. */
   readonly groups: ReadonlyMap<string, readonly string[]>;
-  /** Services that must never be on the node of this one. */
+  /** For each service, the services that must never run on the same node. */
   readonly opponents: ReadonlyMap<string, ReadonlySet<string>>;
-  /** Why a rule does not count, by its ID. Disabled rules are not in it. */
+  /** Reason why a rule was dropped, by rule ID. Disabled rules are not listed. */
   readonly problems: ReadonlyMap<string, Text>;
 }
 
@@ -71,7 +72,7 @@ class RuleCheck {
     });
   }
 
-  /** Two services cannot be both together and apart. */
+  /** Drops rules that require two services to be both together and apart. */
   private dropContradictions(): void {
     const all = this.resourceRules();
     this.drop((rule) => {
@@ -83,7 +84,7 @@ class RuleCheck {
       );
       return other && msg('ha.ruleContradiction')`it contradicts rule '${other.id}'`;
     });
-    // Also by way of several positive rules: A with B, B with C, A apart from C.
+    // Conflicts can also be transitive: A is with B, B is with C, but A must be apart from C.
     const groups = this.groups();
     const torn = this.resourceRules().filter(
       ({ affinity, resources }) =>
@@ -134,7 +135,7 @@ class RuleCheck {
     return this.rules.filter((rule) => rule.type === 'resource-affinity');
   }
 
-  /** Positive rules that share a resource become one group. */
+  /** Merges positive rules that share a resource into a single group. */
   private groups(): Map<string, readonly string[]> {
     const groups = new Map<string, readonly string[]>();
     for (const { affinity, resources } of this.resourceRules()) {
@@ -145,7 +146,10 @@ class RuleCheck {
     return groups;
   }
 
-  /** A service that is kept apart from another one is kept apart from all that stay with it. */
+  /**
+   * Expands negative rules to groups. A service that must avoid another service must also avoid the rest of
+   * that service's group.
+   */
   private opponents(groups: ReadonlyMap<string, readonly string[]>): Map<string, Set<string>> {
     const opponents = new Map<string, Set<string>>();
     const groupOf = (sid: string) => groups.get(sid) ?? [sid];
@@ -170,7 +174,9 @@ class RuleCheck {
   }
 }
 
-/** Whether a positive rule belongs to the group that tears a negative one. */
+/**
+ * Returns whether `rule` is a positive rule whose group contains two resources that `negative` keeps apart.
+ */
 function isTornBy(
   negative: ResourceRule,
   rule: ResourceRule,
@@ -181,7 +187,10 @@ function isTornBy(
   return negative.resources.filter((sid) => group.includes(sid)).length >= 2;
 }
 
-/** Whether each of them can get a node of its own: a matching between resources and nodes. */
+/**
+ * Returns whether each resource can get its own node, by searching for a bipartite matching between resources
+ * and nodes.
+ */
 function canBeApart(allowed: readonly (readonly string[])[]): boolean {
   const owners = new Map<string, number>();
   const place = (index: number, tried: Set<string>): boolean => {

@@ -1,4 +1,4 @@
-/** Size and load of nodes and guests, as placement weighs them. CPU in cores, memory in bytes. */
+/** Size and load of nodes and guests, as used for placement. CPU is in cores and memory in bytes. */
 
 export interface Amount {
   readonly cpu: number;
@@ -6,24 +6,24 @@ export interface Amount {
 }
 
 export interface NodeLoad {
-  /** What the node has. */
+  /** Capacity of the node. */
   readonly size: Amount;
-  /** What it uses at present, the host's own part included. Undefined: not measured. */
+  /** Current usage, including that of the host itself. Undefined if not measured. */
   readonly used?: Amount;
 }
 
 export interface GuestLoad {
   readonly node: string;
   readonly running: boolean;
-  /** What its configuration allows it. */
+  /** Resources allowed by the guest's config. */
   readonly size: Amount;
-  /** What it has used on average of the last minutes. Undefined: not measured. */
+  /** Average usage over the last few minutes. Undefined if not measured. */
   readonly used?: Amount;
 }
 
 export interface Load {
   readonly nodes: ReadonlyMap<string, NodeLoad>;
-  /** By service ID (`vm:100`), also for guests that are not under HA. */
+  /** All guests by service ID (`vm:100`), including those that are not under HA. */
   readonly guests: ReadonlyMap<string, GuestLoad>;
 }
 

@@ -1,40 +1,43 @@
-/** Chooses nodes for services: rules first, then priorities, then how full the nodes are. */
+/** Chooses nodes for services based on rules first, then node priorities, and then node utilization. */
 import type { EffectiveRules } from './effective-rules.ts';
 import type { Usage } from './usage.ts';
 
-/** Where a service is, and where it is going to be. */
+/** Current node of a service and, if it is moving, its target node. */
 export interface Seat {
   readonly node: string;
   readonly target?: string | undefined;
 }
 
 export interface PlacementView {
-  /** Nodes that may get services at present. */
+  /** Returns the nodes that may currently receive services. */
   available(): readonly string[];
   readonly rules: EffectiveRules;
-  /** Of the services that run or are about to. */
+  /** Locations of the services that are running or about to start. */
   readonly seats: ReadonlyMap<string, Seat>;
   readonly usage: Usage;
-  /** What speaks against a guest on a node; see ManagerEnv. */
+  /** Returns why a node cannot run a guest. See `ManagerEnv`. */
   obstacle(sid: string, node: string): string | undefined;
 }
 
 export interface Wishes {
-  /** Nodes that it has to leave. */
+  /** Nodes to exclude, because the service has to leave them. */
   readonly without?: readonly string[];
-  /** Nodes on which it has failed to start: others take their place only when rules prefer them as much. */
+  /**
+   * Nodes on which the service failed to start. Another node is chosen only if the rules give it the same
+   * priority.
+   */
   readonly failed?: readonly string[];
-  /** Chosen among equals: where it is now, or where it belongs. */
+  /** Node to prefer among equally good ones, usually the service's current or home node. */
   readonly prefer?: string | undefined;
 }
 
-/** Why a service may not be on a node. */
+/** Reason why a service may not run on a node. */
 export type Refusal = 'node-affinity' | 'resource-affinity' | 'obstacle';
 
 export class Placement {
   constructor(private readonly view: PlacementView) {}
 
-  /** The node where a service should start. Undefined: there is none at present. */
+  /** Returns the node on which a service should start, or undefined if no node is currently suitable. */
   choose(sid: string, { without = [], failed = [], prefer }: Wishes = {}): string | undefined {
     const free = this.view
       .available()
@@ -45,7 +48,10 @@ export class Placement {
     return this.view.usage.best(sid, this.withCompanions(sid, best));
   }
 
-  /** Whether a running service is right where it is: 'must' leave, 'should' leave for a better node, or 'stay'. */
+  /**
+   * Evaluates the node of a running service. Returns 'must' if the service has to leave, 'should' if there is
+   * a better node, and otherwise 'stay'.
+   */
   judge(sid: string, node: string): 'stay' | 'should' | 'must' {
     const available = this.view.available();
     if (
@@ -57,7 +63,8 @@ export class Placement {
     const free = available.filter((one) => one === node || this.refusal(sid, one) === undefined);
     const best = this.preferred(sid, free);
     if (!best.includes(node)) {
-      // Its group has to be together first, and those that are on a better node draw it after them.
+      // Keeping the group together takes precedence. If some members are already on a better node, the others
+      // must follow.
       const isTorn =
         best.some((one) => this.membersOn(sid, one) > 0) || !this.companionsAllow(sid, node, free);
       return isTorn ? 'must' : 'should';
@@ -65,7 +72,7 @@ export class Placement {
     return this.companionsAllow(sid, node, best) ? 'stay' : 'must';
   }
 
-  /** What speaks against a service on a node, for all that have to be with it. */
+  /** Returns why the service, together with its group, may not run on the node, or undefined if it may. */
   refusal(sid: string, node: string): Refusal | undefined {
     const group = this.groupOf(sid);
     if (group.some((one) => this.forbiddenByRule(one, node))) return 'node-affinity';
@@ -73,7 +80,7 @@ export class Placement {
     return group.some((one) => this.view.obstacle(one, node) !== undefined) ? 'obstacle' : undefined;
   }
 
-  /** Whether rules prefer the other node as much as this one. */
+  /** Returns whether the rules give `other` at least the same priority as `node`. */
   isAsGood(sid: string, other: string, node: string): boolean {
     return this.preferred(sid, [other, node]).includes(other);
   }
@@ -82,7 +89,10 @@ export class Placement {
     return this.view.rules.groups.get(sid) ?? [sid];
   }
 
-  /** Services that keep it off a node. */
+  /**
+   * Returns the services on or moving to the node that this service must be kept apart from. With 'later',
+   * services that are leaving the node are ignored.
+   */
   opponentsOn(sid: string, node: string, when: 'now' | 'later' = 'now'): string[] {
     return [...(this.view.rules.opponents.get(sid) ?? [])].filter((one) => {
       const seat = this.view.seats.get(one);
@@ -100,7 +110,7 @@ export class Placement {
     return this.priority(sid, node) === undefined;
   }
 
-  /** Undefined: strictly forbidden. */
+  /** Returns the node's priority for the service, or undefined if a strict rule forbids the node. */
   private priority(sid: string, node: string): number | undefined {
     const rule = this.view.rules.nodeRules.get(sid);
     if (!rule) return 0;
@@ -110,7 +120,7 @@ export class Placement {
     return own ?? 0;
   }
 
-  /** Those with the highest priority for the whole group. */
+  /** Returns the nodes that have the highest priority for the service's whole group. */
   private preferred(sid: string, nodes: readonly string[]): readonly string[] {
     const group = this.groupOf(sid);
     const priority = (node: string) =>
@@ -123,7 +133,10 @@ export class Placement {
     return nodes.filter((node) => priority(node) === highest);
   }
 
-  /** The nodes, of these, where most of its group are. */
+  /**
+   * Narrows `nodes` to the node that hosts the most members of the service's group. Returns all of them if
+   * none hosts a member.
+   */
   private withCompanions(sid: string, nodes: readonly string[]): readonly string[] {
     const counts = nodes.map((node) => this.membersOn(sid, node));
     const most = Math.max(...counts);

@@ -1,10 +1,10 @@
-/** What rules say about a move that a user asks for, before it is ordered. */
+/** Checks a move that the user requested against the HA rules, before the move is ordered. */
 
 import type { Present } from '../forecast.ts';
 import { effectiveRules } from './effective-rules.ts';
 
 export interface PlannedMove {
-  /** Resources that move along. */
+  /** Resources that move together with the requested one. */
   readonly companions: readonly string[];
   readonly blocking: readonly {
     readonly sid: string;

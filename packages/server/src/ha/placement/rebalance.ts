@@ -1,6 +1,7 @@
 /**
- * Evens out the load of the nodes by moving services, one at a time: when the imbalance has lasted, and only if a move reduces
- * it clearly. Counts the load of all guests. `planMoves` shows the same moves beforehand.
+ * Balances the node load by moving one service at a time. A service is moved only if the imbalance has
+ * persisted and the move reduces it significantly. The load of all guests is counted. `balancePlan` previews
+ * the same moves.
  */
 import type { Scheduling } from '../configuration.ts';
 import type { RoundView } from '../manager/manager-round.ts';
@@ -10,7 +11,7 @@ export interface Move {
   readonly sid: string;
   readonly from: string;
   readonly to: string;
-  /** Imbalance before and after, as fractions. */
+  /** Imbalance before and after the move, as fractions. */
   readonly before: number;
   readonly after: number;
 }
@@ -54,7 +55,7 @@ export class Rebalancer {
     return this.view.nodes.available;
   }
 
-  /** Each group of services with the nodes that it may move to. */
+  /** Returns each movable group of services with its possible target nodes. */
   private candidates(): Candidate[] {
     const { services, configuration, placement, nodes } = this.view;
     return services.entries().flatMap(([sid, status]) => {
@@ -81,7 +82,7 @@ export interface Candidate {
   readonly targets: readonly string[];
 }
 
-/** How much the fullness of the nodes differs: standard deviation as a part of the average. */
+/** Returns the imbalance, defined as the standard deviation of the node utilization divided by its mean. */
 export function imbalanceOf(usage: Usage, nodes: readonly string[]): number {
   const fills = nodes.map((node) => {
     const { cpu, memory } = usage.fill(node);
@@ -92,7 +93,7 @@ export function imbalanceOf(usage: Usage, nodes: readonly string[]): number {
   return Math.sqrt(fills.reduce((sum, one) => sum + (one - average) ** 2, 0) / fills.length) / average;
 }
 
-/** Undefined: no single move is worth it. */
+/** Returns the best move, or undefined if no single move improves the balance enough. */
 export function bestMove(
   candidates: readonly Candidate[],
   usage: Usage,
@@ -129,8 +130,9 @@ function leastImbalance(moves: readonly WeighedMove[]): WeighedMove | undefined 
 }
 
 /**
- * TOPSIS: the alternative nearest to the best value of each criterion and farthest from the worst. Criteria: imbalance
- * afterwards, and memory to copy, which counts a third of it.
+ * Picks a move with TOPSIS, which chooses the alternative closest to the best value of each criterion and
+ * farthest from the worst. The criteria are the resulting imbalance and the amount of memory to copy,
+ * weighted 3 to 1.
  */
 function closestToIdeal(moves: readonly WeighedMove[]): WeighedMove | undefined {
   const criteria = [

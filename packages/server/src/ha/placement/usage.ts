@@ -1,6 +1,6 @@
 /**
- * How full the nodes are, for the choice between them. Counts what is planned as well: a service that is given to a node
- * weighs there from then on, so that the guests of a dead node spread over all others.
+ * Tracks node utilization for placement decisions. A service counts toward a node as soon as it is assigned
+ * there, so the guests of a failed node are spread across all remaining nodes.
  */
 import type { Scheduling } from '../configuration.ts';
 import type { Amount, Load } from './load.ts';
@@ -19,15 +19,15 @@ export class Usage {
   }
 
   /**
-   * Guests that are where they are. `services`: all under HA, counted by the caller with `add`. What a node has been measured to
-   * use contains its guests already.
+   * Adds the load of running guests that are not under HA. The caller adds the HA `services` itself with
+   * `add`. Nodes with a measured load are skipped, because the measurement already includes their guests.
    */
   addOthers(services: { has(sid: string): boolean }): void {
     for (const [sid, guest] of this.load.guests)
       if (guest.running && !services.has(sid) && !this.isMeasured(guest.node)) this.add(sid, guest.node);
   }
 
-  /** A service that runs, or is going to run, on a node. */
+  /** Counts a service that is running or about to run on a node. */
   add(sid: string, node: string): void {
     this.counts.set(node, (this.counts.get(node) ?? 0) + 1);
     const guest = this.load.guests.get(sid);
@@ -42,7 +42,7 @@ export class Usage {
     this.change(node, this.weightOf(sid), -1);
   }
 
-  /** The best of these nodes for a service; the first in the order of names among equals. */
+  /** Returns the best of the given nodes for a service. Ties are broken by node name. */
   best(sid: string, nodes: readonly string[]): string | undefined {
     const cost = this.mode === 'basic' ? this.countOn : (node: string) => this.costOf(sid, node);
     let best: { readonly node: string; readonly cost: number } | undefined;
@@ -53,7 +53,7 @@ export class Usage {
     return best?.node;
   }
 
-  /** Used part of a node's CPU and memory; 1 is full. */
+  /** Returns a node's CPU and memory utilization, where 1 means full. */
   fill(node: string): Amount {
     const size = this.load.nodes.get(node)?.size;
     const used = this.amounts.get(node);
@@ -65,7 +65,7 @@ export class Usage {
     return [...this.load.nodes.keys()];
   }
 
-  /** As if a running service had moved. */
+  /** Updates the usage as if a running service had moved. */
   shift(sid: string, from: string, to: string): void {
     this.change(from, this.weightOf(sid), -1);
     this.change(to, this.weightOf(sid), 1);
@@ -91,8 +91,9 @@ export class Usage {
   }
 
   /**
-   * As if the service ran there: the fullest node counts most, then the average, which tells nodes apart when one is too full
-   * anyway. Memory counts more than CPU, since it cannot be shared by waiting.
+   * Returns the cost of running the service on the node. The peak node utilization has the highest weight.
+   * The mean utilization separates the candidates when one node is overloaded anyway. Memory weighs more than
+   * CPU, because it cannot be time-shared.
    */
   private costOf(sid: string, node: string): number {
     const weight = this.weightOf(sid);

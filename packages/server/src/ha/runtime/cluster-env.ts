@@ -1,4 +1,7 @@
-/** The world of HA's manager and agent in production: the cluster's documents, heartbeats in etcd, this node's guard and guests. */
+/**
+ * Production environment of the HA manager and agent, backed by the cluster's config store, the heartbeats in
+ * etcd, and this node's guard and guests.
+ */
 import { uptime } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { keys, put, unchanged } from '../../cluster/fencing/keys.ts';
@@ -24,18 +27,21 @@ import { GuestWork } from './guest-actions.ts';
 import { nodeObstacle } from './node-eligibility.ts';
 import { Protection } from './protection.ts';
 
-/** Milliseconds without a heartbeat after which a node counts as offline. An election of etcd's leader holds up those of all nodes. */
+/**
+ * Time without a heartbeat after which a node counts as offline. It allows for an etcd leader election, which
+ * delays the heartbeats of all nodes.
+ */
 const offlineAfter = 5000;
 const patience = 2000;
 const author = 'ha';
 
 export interface ClusterEnvParts {
   readonly services: Services;
-  /** Whether another node answers this one; for those that write no heartbeats yet. */
+  /** Whether another node responds to this one. Used for nodes that have not written a heartbeat yet. */
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
   readonly load: () => Load;
-  /** Something has happened that manager or agent wait for. */
+  /** Called on any event that the manager or the agent may be waiting for. */
   readonly onNews: () => void;
 }
 
@@ -67,7 +73,7 @@ export class ClusterEnv implements Env {
     const { store } = this.services;
     this.stopWatches = [
       store.watch('ha/', () => this.parts.onNews()),
-      // What the agents report.
+      // Watch the status reports of the agents.
       store.watch('nodes/', (changes) => {
         if (changes.some(({ path }) => path.endsWith('/lrm_status'))) this.parts.onNews();
       }),
@@ -81,13 +87,19 @@ export class ClusterEnv implements Env {
     this.client?.etcd.close();
   }
 
-  /** The node is about to shut down; the agent asks by `ending`. Undefined: it goes on, after all. */
+  /**
+   * Announces that the node is about to shut down, which the agent reads through `ending`. Pass undefined if
+   * the shutdown was canceled.
+   */
   prepareEnd(end: Ending | undefined): void {
     this.end = end;
     this.parts.onNews();
   }
 
-  /** The last step: the watchdog must not run when the machine ends. */
+  /**
+   * Releases the protection as the last step of a shutdown. The watchdog must not be armed when the machine
+   * goes down.
+   */
   async endProtection(): Promise<boolean> {
     const isRunning = [...this.configuration().services.keys()].some((sid) => this.isRunning(sid));
     return this.endGuard(isRunning);
@@ -176,8 +188,9 @@ export class ClusterEnv implements Env {
   }
 
   /**
-   * Two transactions. The first one proves by a write that the node is still fenced. Should it come back after that and start the guest, that
-   * begins a new epoch, and the second one, which compares the epoch from before, fails.
+   * Takes over a guest from a fenced node in two transactions. The first is a write that confirms the node is
+   * still fenced. If the node comes back after that and starts the guest, the guest's epoch changes. The
+   * second transaction checks the old epoch and therefore fails.
    */
   async takeOver({ sid, from, to, epoch }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
     const { store } = this.services;
@@ -214,7 +227,7 @@ export class ClusterEnv implements Env {
   }
 
   reportFailure(failure: NodeFailure): void {
-    // It has left in order.
+    // A node that fenced itself has shut down cleanly.
     if (this.sight.fences.get(failure.node)?.by === failure.node) return;
     notify(this.services, failureEvent(failure, Date.now())).catch((error: unknown) =>
       this.log('warning', `nobody was told of the failure of node '${failure.node}': ${messageOf(error)}`),
@@ -239,7 +252,10 @@ export class ClusterEnv implements Env {
 
   isGuarded = (sid: Sid): boolean => !this.isClustered || this.sight.guarded(this.node).has(vmidOf(sid));
 
-  /** A node without HA guests keeps its guard, which measures how long the others are silent. */
+  /**
+   * The guard keeps running on a node without HA guests, because it measures how long the other nodes have
+   * been silent.
+   */
   async releaseProtection(guestsStay: boolean): Promise<void> {
     if (this.isClustered && (this.end !== undefined || guestsStay)) await this.endGuard(guestsStay);
   }
@@ -269,7 +285,7 @@ export class ClusterEnv implements Env {
     return this.services.membership.members !== undefined;
   }
 
-  /** The connection for what only HA asks; a new one when members or certificates have changed. */
+  /** Returns HA's dedicated etcd client. The client is recreated when the members or certificates change. */
   private etcd(): EtcdClient | undefined {
     const { endpoints, connection } = this.services.membership.link;
     if (!this.isClustered || endpoints.length === 0) return undefined;

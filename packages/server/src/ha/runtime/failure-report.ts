@@ -1,10 +1,12 @@
-/** What people are told when a node has failed and its services are started elsewhere. */
+/**
+ * Builds the notification that is sent when a node has failed and its services are recovered on other nodes.
+ */
 import type { NotificationEvent } from '../../notifications/match.ts';
 import type { Sid } from '../env.ts';
 
 export interface NodeFailure {
   readonly node: string;
-  /** The services that it had, and the nodes that have them now; undefined: they have not been taken over yet. */
+  /** The failed node's services, each with its new node, or undefined if it has not been taken over yet. */
   readonly services: ReadonlyMap<Sid, string | undefined>;
 }
 

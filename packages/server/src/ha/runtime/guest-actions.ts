@@ -1,4 +1,7 @@
-/** What the agent lets this node do with its guests: the same tasks that users start, one after the other where it takes several. */
+/**
+ * Executes the agent's guest actions on this node. It uses the same tasks that users start, in sequence if an
+ * action needs several.
+ */
 
 import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -15,13 +18,13 @@ import { replicationJobs } from '../../replication/jobs.ts';
 import { vmidOf } from '../configuration.ts';
 import type { Outcome, Work } from '../env.ts';
 
-/** As whom HA acts. */
+/** User that HA runs its tasks as. */
 const author = 'root@pam';
 const methods = {
   qemu: { start: qemuStart, stop: qemuStop, shutdown: qemuShutdown },
   lxc: { start: lxcStart, stop: lxcStop, shutdown: lxcShutdown },
 } as const;
-/** Ends that are remembered. */
+/** Maximum number of outcomes to keep. */
 const mostOutcomes = 1000;
 
 export class GuestWork {
@@ -58,7 +61,7 @@ export class GuestWork {
   private async carryOut(work: Work): Promise<Outcome> {
     const { store } = this.services;
     const vmid = vmidOf(work.sid);
-    // The start itself compares again, in its transaction (guests/core/ha-start.ts).
+    // The start checks the owner and epoch again in its own transaction (guests/core/ha-start.ts).
     if (!this.isOurs(work) || epochOf(store, vmid) !== work.epoch) return 'stale';
     if (work.kind === 'start') return this.start(vmid);
     if (work.kind === 'stop') return this.stop(vmid, work.timeout);
@@ -87,7 +90,7 @@ export class GuestWork {
     const { store, tasks, settings, paths } = this.services;
     const runs = () => kindOf(this.services, vmid).isRunning(paths, vmid);
     const job = replicationJobs(store).find((one) => one.vmid === vmid && one.target === to);
-    // What is copied before the stop does not delay the start.
+    // Replicate before stopping the guest, to shorten the downtime.
     if (job && runs() && !isOnline)
       await this.ended(await tasks.start(nodeReplicationRun, { node: settings.node, id: job.id }, author));
     if (runs() && !isOnline && (await this.stop(vmid, undefined)) === 'failed') return 'failed';
@@ -97,7 +100,7 @@ export class GuestWork {
         await tasks.start(qemuMigrate, { node: from, vmid, target: to, online: runs() }, author),
       );
     if (job) return this.ended(await tasks.start(lxcMigrate, { node: from, vmid, target: to }, author));
-    // All of its volumes are on shared storages, or the other node would have been refused.
+    // All volumes must be on shared storage, because the target would otherwise have been rejected.
     await handOver(store, { type: 'lxc', vmid, from, to }, author, (file) => {
       demandUnlocked(file.properties, 'lxc');
       return file;

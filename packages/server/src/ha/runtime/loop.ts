@@ -1,11 +1,11 @@
-/** The part of the daemon that makes the rounds of manager and agent, once a second. */
+/** Runs the rounds of the HA manager and agent in the daemon, once per second. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { Agent } from '../agent.ts';
 import type { Env } from '../env.ts';
 import { Manager } from '../manager/manager.ts';
 
-/** Milliseconds between two rounds, and between one and the next that news calls for. */
+/** Normal interval between rounds, and the minimum interval when an event triggers a round early. */
 const every = 1000;
 const soonest = 100;
 
@@ -25,12 +25,12 @@ export class HaRounds {
     this.running ??= this.run();
   }
 
-  /** Something has happened that the next round should not wait for. */
+  /** Triggers the next round early because something has changed. */
   wake(): void {
     this.news.abort();
   }
 
-  /** Ends after the round under way. Guests and the guard process are left as they are. */
+  /** Stops after the current round. Guests and the guard process are left running. */
   async close(): Promise<void> {
     this.closed = true;
     this.wake();
@@ -39,8 +39,8 @@ export class HaRounds {
   }
 
   /**
-   * Before a restart of the daemon, or a shutdown of the node, which `env.ending()` reports by now: resolves once HA needs this node no longer,
-   * to false when that takes longer than `patience` (ms).
+   * Waits until HA no longer needs this node. Returns false if that takes longer than `timeoutMs`. Call it
+   * before a daemon restart or node shutdown, once `env.ending()` reports it.
    */
   async untilDone(patience: number): Promise<boolean> {
     const end = Date.now() + patience;
@@ -52,7 +52,7 @@ export class HaRounds {
     while (!this.closed) {
       const begin = Date.now();
       this.news = new AbortController();
-      // One must not keep the other from its work.
+      // A failure in the manager must not block the agent, and vice versa.
       await this.manager.round().catch((error: unknown) => recordUnexpected(error, 'the HA manager'));
       await this.agent.round().catch((error: unknown) => recordUnexpected(error, 'the HA agent'));
       await sleep(soonest, undefined, { ref: false });

@@ -1,4 +1,4 @@
-/** Why a node cannot run a guest of another one, as far as the documents tell. */
+/** Determines from the config whether a node can run a guest that belongs to another node. */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -9,8 +9,8 @@ import { replicaObstacle, replicationJobs } from '../../replication/jobs.ts';
 import { isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 
 /**
- * Undefined: nothing is known against it. `isPlanned`: the guest's own node is there and brings a copy up to date before it gives the guest away,
- * so that the copy's age means nothing.
+ * Returns why the node cannot run the guest, or undefined if no reason is known. `isPlanned` means that the
+ * guest's node is online and will update the replica before the move, so the replica's age does not matter.
  */
 export function nodeObstacle(
   services: GuestServices,

@@ -1,6 +1,7 @@
 /**
- * Keeps this node's guard process running as long as the cluster has HA guests, and tells it which. A node without HA guests of its own
- * needs it as well: its heartbeat process measures how long the others are silent. Nothing is killed or reset there.
+ * Keeps this node's guard process running while the cluster has HA guests, and sends it the list of those
+ * guests. A node without HA guests of its own also needs the guard, because its heartbeat process measures
+ * how long the other nodes have been silent. On such a node, the guard never kills or resets anything.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -29,9 +30,9 @@ const every = 1000;
 
 export class Protection {
   private status: GuardStatus | undefined;
-  /** What the running guard was told; undefined: nothing yet. */
+  /** Guest list last sent to the running guard, or undefined if none has been sent yet. */
   private listed: string | undefined;
-  /** HA needs no guard here until it is asked for again. */
+  /** True if the protection was released. No guard is started until `hold` is called again. */
   private released = false;
   private problem = '';
   private missing: AnyText | undefined;
@@ -45,22 +46,22 @@ export class Protection {
     void this.run();
   }
 
-  /** The guard goes on without the daemon. */
+  /** Stops the polling loop. The guard process keeps running without the daemon. */
   close(): void {
     this.closed = true;
   }
 
-  /** HA guests may run here. */
+  /** Whether the node is protected, so that HA guests may run here. */
   get isHeld(): boolean {
     return this.status?.phase === 'alive';
   }
 
-  /** The guard as it was a second ago; undefined while none runs. */
+  /** Status of the guard, up to one second old. Undefined if no guard is running. */
   get guard(): GuardStatus | undefined {
     return this.status;
   }
 
-  /** Why HA guests cannot run on this node. */
+  /** Reason why HA guests cannot run on this node. */
   get obstacle(): AnyText | undefined {
     return this.missing;
   }
@@ -72,7 +73,10 @@ export class Protection {
     return this.isHeld;
   }
 
-  /** `guestsStay`: HA guests go on running without a guard, and nobody may take them over. */
+  /**
+   * Stops the guard. If `keepGuestsRunning` is true, HA guests keep running without it, and no other node may
+   * take them over.
+   */
   async release(guestsStay: boolean): Promise<void> {
     this.released = true;
     await this.exclusively(() => this.end(guestsStay ? 'open' : 'fenced'));
@@ -131,7 +135,10 @@ export class Protection {
     this.problem = this.status?.problem || this.problem;
   }
 
-  /** A cluster that was armed by an earlier release goes on after its next reboot, too. */
+  /**
+   * Records a single network as accepted if the guard is already running. This lets a cluster that was armed
+   * by an earlier release stay armed after its next reboot.
+   */
   private keepAcceptance(): void {
     const { store, log } = this.services;
     if (this.isAccepted || !this.isHeld || !hasOneLink(store)) return;
@@ -153,7 +160,7 @@ export class Protection {
     this.listed = undefined;
   }
 
-  /** The heartbeat process reads them every second. */
+  /** Writes the settings file, which the heartbeat process reads every second. */
   private async writeSettings(): Promise<void> {
     const { membership, paths, settings } = this.services;
     const { endpoints, connection } = membership.link;

@@ -1,6 +1,7 @@
 /**
- * Guests whose writes outlive their processes: the host's kernel still holds them, and would write them over the new owner's data once
- * the network is back. For those the guard lets the watchdog reset the node.
+ * Identifies guests whose writes can outlive their processes. The host kernel still caches such writes and
+ * would flush them over the new owner's data once the network returns. For these guests, the guard lets the
+ * watchdog reset the node.
  */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -9,10 +10,10 @@ import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
 import { kindOf } from '../../guests/guest-kinds.ts';
 import { isShared } from '../../storage/storage-config.ts';
 
-/** Past the page cache of the host. */
+/** Matches the cache modes that bypass the host's page cache. */
 const direct = /(?:^|,)cache=(?:none|directsync)(?:,|$)/;
 
-/** Why killing the guest is not enough; undefined when it is. */
+/** Returns why killing the guest is not enough, or undefined if it is enough. */
 export function resetReason(
   services: Pick<GuestServices, 'store' | 'storage'>,
   vmid: number,
@@ -40,7 +41,7 @@ export function resetReason(
       'ha.cachedReset',
     )`Disk ${cached.key} of VM ${vmid} is cached by its node. When the node loses contact with the cluster, it is reset with all of its guests. The cache mode none avoids that`;
   } catch {
-    // A storage or a document that cannot be read: nothing is known for it.
+    // A storage or the config cannot be read, so assume that a reset is needed.
     return msg('ha.unknownReset')`The disks of guest ${vmid} cannot be determined`;
   }
 }

@@ -1,6 +1,7 @@
 /**
- * A watchdog counts only after it has really reset its machine: BIOS settings can keep it from doing so, and nothing but a try shows that.
- * The test stops feeding it, and the next boot finds what the test has left behind.
+ * A watchdog is trusted only after it has actually reset its machine, because BIOS settings can disable it
+ * and only a real test reveals that. The test writes a marker file and stops feeding the watchdog. The daemon
+ * finds the marker after the next boot.
  */
 import { spawn } from 'node:child_process';
 import { rm, stat } from 'node:fs/promises';
@@ -22,10 +23,13 @@ interface Trial {
 const trialFile = (paths: DataPaths): string => join(paths.root, 'watchdog-test.json');
 const bootId = (): string => (readTextIfPresent('/proc/sys/kernel/random/boot_id') ?? '').trim();
 
-/** That of ./ryokan lab is a socket: there, high availability works without further steps. */
+/**
+ * Returns whether this is the fake watchdog of `./ryokan lab`, which is a socket. In the lab, HA needs no
+ * further setup.
+ */
 export const isOfLab = async ({ path }: Watchdog): Promise<boolean> => (await stat(path)).isSocket();
 
-/** Throws 'state' for a watchdog that has never reset this machine. */
+/** Throws 'state' if the watchdog has never reset this machine in a test. */
 export function demandTested(
   { paths, settings }: Pick<Services, 'paths' | 'settings'>,
   { identity }: Watchdog,
@@ -39,7 +43,7 @@ export function demandTested(
   );
 }
 
-/** Lets the watchdog reset this machine within seconds. All of its guests have to be stopped. */
+/** Makes the watchdog reset this machine within seconds. All guests must be stopped first. */
 export async function testWatchdog(paths: DataPaths, { path, identity }: Watchdog): Promise<void> {
   const trial: Trial = { identity, boot: bootId() };
   await writeFileAtomic(trialFile(paths), JSON.stringify(trial));
@@ -49,7 +53,10 @@ export async function testWatchdog(paths: DataPaths, { path, identity }: Watchdo
     .unref();
 }
 
-/** After the start of the daemon: has a test reset the machine? An orderly shutdown has taken the trial back. */
+/**
+ * Runs at daemon startup and marks the watchdog as tested if a test has reset the machine. A clean shutdown
+ * removes the marker, so it does not count as a reset.
+ */
 export async function concludeTest({ paths, log }: Pick<Services, 'paths' | 'log'>): Promise<void> {
   const text = readTextIfPresent(trialFile(paths));
   if (text === undefined) return;
@@ -60,5 +67,5 @@ export async function concludeTest({ paths, log }: Pick<Services, 'paths' | 'log
   log.info({ watchdog: identity }, 'the watchdog has reset this node in its test');
 }
 
-/** The daemon ends in order, so that the machine may be about to do the same. */
+/** Removes the test marker when the daemon exits cleanly, because a normal reboot may follow. */
 export const forgetTest = (paths: DataPaths): Promise<void> => rm(trialFile(paths), { force: true });

@@ -1,16 +1,16 @@
-/** Commands of scenarios: what happens to the cluster, and what its users do. */
+/** Implements the scenario commands, which simulate cluster events and user actions. */
 import { requestedState } from '../configuration.ts';
 import { serviceOf } from './scenario.ts';
 import type { Simulation } from './simulation.ts';
 import { type Documents, withService } from './world.ts';
 
-/** Seconds to wait: before the next group of commands, or before the next command. */
+/** A delay before either the next group of commands or the next command. */
 export interface Pause {
   readonly before: 'group' | 'command';
   readonly seconds: number;
 }
 
-/** Carries a command out. Throws for one that cannot be understood. */
+/** Executes a command. Throws if it cannot be parsed. */
 export function execute(simulation: Simulation, command: string): Pause | undefined {
   const [name = '', ...words] = command.trim().split(/\s+/);
   const run = commands[name];
@@ -29,11 +29,14 @@ const commands: Readonly<Record<string, Command | undefined>> = {
     world.node(node).network = isOn(state);
     return undefined;
   },
-  /** The rest of its group does not wait. */
+  /** Delays the next group. The remaining commands of this group are not delayed. */
   delay: (_simulation, [seconds]) => ({ before: 'group', seconds: Number(seconds) || 0 }),
-  /** Of our own. */
+  /** Ryokan extension that delays the next command. */
   wait: (_simulation, [seconds]) => ({ before: 'command', seconds: Number(seconds) || 0 }),
-  /** `cfs node1 rw fail`, `cfs node1 update fail`: the node's copy of the documents cannot be written, or is out of date. `work` ends that. */
+  /**
+   * `cfs node1 rw fail` makes the node's copy of the config unwritable, and `cfs node1 update fail` stops it
+   * from being updated. `work` instead of `fail` clears the fault.
+   */
   cfs: ({ world }, [node = '', what = '', state]) => {
     const key = what.startsWith('u') ? 'updated' : 'writable';
     world.node(node)[key] = isOn(state);
@@ -45,7 +48,7 @@ const commands: Readonly<Record<string, Command | undefined>> = {
     else queue(simulation, words.join(' '));
     return undefined;
   },
-  /** `skip-round crm 2`, `skip-round node1 lrm`: of all nodes when none is named. */
+  /** Examples: `skip-round crm 2`, `skip-round node1 lrm`. Applies to all nodes if none is named. */
   'skip-round': (simulation, words) => {
     const { nodes } = simulation.world;
     const named = words.filter((word) => nodes.has(word));
@@ -83,7 +86,7 @@ function changeService(simulation: Simulation, sid: string, action: string, word
     const node = words.find((word) => world.nodes.has(word));
     if (node === undefined) throw new Error(`'service ${sid} add' names no node of the scenario`);
     const state = words.find((word) => /^(started|enabled|stopped|disabled|ignored)$/.test(word));
-    // `add node1 started 1`: it runs there already.
+    // In `add node1 started 1`, the final 1 means that the guest is already running on that node.
     if (words.indexOf('1') === 2) world.run(sid, node);
     return put(serviceOf(sid, { ...options(words), node, state: state ?? 'started' }));
   }
@@ -97,7 +100,7 @@ function changeService(simulation: Simulation, sid: string, action: string, word
     put({ ...service, state: 'stopped' });
     return queue(simulation, `stop ${sid} ${words[0] ?? 0}`);
   }
-  // Of our own: `fail start 2 node1` lets the next two starts on node1 fail.
+  // Ryokan extension: `fail start 2 node1` makes the next two starts on node1 fail.
   if (action === 'fail') {
     const [kind, count = '1', node] = words;
     if (kind !== 'start' && kind !== 'stop' && kind !== 'migrate')
@@ -117,7 +120,7 @@ function changeService(simulation: Simulation, sid: string, action: string, word
   throw new Error(`unknown action '${action}' for service '${sid}'`);
 }
 
-/** `max_restart=2` and `max_restart 2` alike. */
+/** Parses options written as either `max_restart=2` or `max_restart 2`. */
 function options(words: readonly string[]): Record<string, string> {
   const pairs = words.flatMap((word) => word.split('='));
   const found: Record<string, string> = {};
@@ -126,7 +129,10 @@ function options(words: readonly string[]): Record<string, string> {
   return found;
 }
 
-/** `set-static-stats 2 4096`, `set-dynamic-stats mem 2048`: cores, and memory in bytes or MiB. What is not named stays as it is. */
+/**
+ * Applies `set-static-stats 2 4096` or `set-dynamic-stats mem 2048`. CPU is in cores, and memory in bytes or
+ * MiB. Omitted values are unchanged.
+ */
 function withStats(
   documents: Documents,
   sid: string,
@@ -151,5 +157,5 @@ function withStats(
   return { ...documents, load: { ...documents.load, guests } };
 }
 
-/** Small numbers are meant as MiB. */
+/** Converts a memory amount to bytes. Small values are interpreted as MiB. */
 export const bytes = (amount: number): number => (amount < 2 ** 24 ? amount * 2 ** 20 : amount);

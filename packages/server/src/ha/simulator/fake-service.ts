@@ -1,7 +1,11 @@
 /**
- * Services of type `fa` in scenarios: the digits of their numbers say how they fail. After the first one, which has no meaning, they are: failed
- * starts before a good one; failed moves before a good one; whether stops fail; whether there is such a guest; the number of the only node
- * (`node3`) to which the first two apply, 0 for all.
+ * Simulates services of type `fa`, whose ID digits define how they fail. The first digit has no meaning. The
+ * following digits are, in order:
+ * - the number of failed starts before a successful one
+ * - the number of failed moves before a successful one
+ * - whether stops fail
+ * - whether the guest exists
+ * - the only node on which starts and moves fail (3 for `node3`), or 0 for all nodes
  */
 import type { Work } from '../env.ts';
 

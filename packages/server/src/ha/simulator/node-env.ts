@@ -1,4 +1,4 @@
-/** What manager and agent of a simulated node see. */
+/** The environment of the manager and agent on a simulated node. */
 import type { Ending, Env, NodeSight, Outcome, Revised, Work } from '../env.ts';
 import type { Load } from '../placement/load.ts';
 import { failureEvent, type NodeFailure } from '../runtime/failure-report.ts';
@@ -54,7 +54,7 @@ export class NodeEnv implements Env {
     return Promise.resolve();
   }
   reportFailure(failure: NodeFailure): void {
-    // It has left in order.
+    // The node has shut down cleanly.
     if (this.world.nodes.get(failure.node)?.beat === undefined) return;
     this.log('info', `email: ${failureEvent(failure, this.world.time).subject}`);
   }

@@ -1,4 +1,4 @@
-/** Plays a scenario from beginning to end, and says what has become of its services. */
+/** Runs a scenario to completion and returns the final state of its services. */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { execute, type Pause } from './commands.ts';
 import type { Scenario } from './scenario.ts';
@@ -10,7 +10,7 @@ export interface Outcome {
   readonly sid: string;
   readonly state: string;
   readonly node: string;
-  /** Nodes on which its guest runs. */
+  /** Nodes on which the guest is running. */
   readonly runs: readonly string[];
 }
 
@@ -20,7 +20,7 @@ export interface PlayOptions {
   readonly faults?: Partial<Faults>;
 }
 
-/** The first group of commands comes at this time. */
+/** Simulated time of the first group of commands. */
 const beginning = 20;
 
 export async function play(scenario: Scenario, { timing, log, faults }: PlayOptions): Promise<Outcome[]> {
@@ -52,11 +52,14 @@ export async function play(scenario: Scenario, { timing, log, faults }: PlayOpti
   return outcomes(simulation);
 }
 
-/** As in the public simulator: the rounds that it counts between two groups of commands begin after a delay. */
+/**
+ * Returns the time until the next group after a `delay`. As in the Proxmox VE simulator, the usual rounds
+ * between two groups are counted only after the delay.
+ */
 const afterDelay = (seconds: number, { round, commands }: Timing): number =>
   Math.ceil(seconds / round) * round + commands - round;
 
-/** The rest of a scenario counts, even if one of its commands means nothing here. */
+/** Executes a command and logs any error, so that an unsupported command does not abort the scenario. */
 function tryToExecute(simulation: Simulation, command: string): Pause | undefined {
   try {
     return execute(simulation, command);
@@ -81,6 +84,6 @@ export function outcomes({ world }: Simulation): Outcome[] {
 
 const levels: Readonly<Record<LogLine['level'], string>> = { info: 'info', warning: 'warn', error: 'err' };
 
-/** As the public simulator writes it: `info    120    node1/crm: text`. */
+/** Formats a log line like the Proxmox VE simulator: `info    120    node1/crm: text`. */
 export const textOfLine = ({ time, level, source, text }: LogLine): string =>
   `${levels[level].padEnd(5)} ${String(Math.floor(time)).padStart(5)} ${source.padStart(12)}: ${text}`;

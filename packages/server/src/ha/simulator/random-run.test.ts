@@ -1,4 +1,4 @@
-/** Random clusters with random faults: see random-run.ts. RYOKAN_HA_SEED repeats a run. */
+/** Tests random clusters with random faults (see random-run.ts). Set RYOKAN_HA_SEED to reproduce a run. */
 import { it } from 'vitest';
 import { randomRun } from './random-run.ts';
 
@@ -6,7 +6,7 @@ const first = Number(process.env.RYOKAN_HA_SEED ?? 1);
 const count = Number(process.env.RYOKAN_HA_RUNS ?? (process.env.RYOKAN_HA_SEED ? 1 : 30));
 const group = 10;
 
-/** Seeds by tens, so that a long run shows how far it is. */
+/** Seeds are tested in batches of ten, so that a long run shows its progress. */
 const seeds = Array.from({ length: Math.ceil(count / group) }, (_one, index) => first + index * group);
 
 it.each(seeds)(

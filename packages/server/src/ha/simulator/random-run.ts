@@ -1,6 +1,7 @@
 /**
- * A random cluster with random rules, to which random things happen. Whatever they are, no guest may run twice and no strict
- * rule may be broken, and once all faults are over everything has to run again. The same seed gives the same run.
+ * Simulates a random cluster with random rules and random events. No guest may ever run twice and no strict
+ * rule may be violated. Once all faults are cleared, every service must run again. Runs are deterministic for
+ * a given seed.
  */
 import type { ServiceConfig } from '../configuration.ts';
 import { effectiveRules } from '../placement/effective-rules.ts';
@@ -12,16 +13,19 @@ import { Simulation } from './simulation.ts';
 import { timings } from './timing.ts';
 import type { Documents, World } from './world.ts';
 
-/** Seconds of faults, and at most of quiet afterwards. */
+/** Duration of the fault phase, and maximum duration of the recovery phase that follows. */
 const troubled = 240;
 const quiet = 250;
-/** Seconds without any change after which nothing more is to come: longer than every pause of manager and agents. */
+/**
+ * Time without any change after which the cluster counts as stable. It exceeds every delay in the manager and
+ * the agents.
+ */
 const calm = 66;
 
-/** Rounds every three seconds, since 10,000 runs have to end. */
+/** Use three-second rounds, so that 10,000 runs finish in reasonable time. */
 const timing = { ...timings.ryokan, round: 3 };
 
-/** Throws with the seed and the log when something is wrong. */
+/** Runs one simulation. If a check fails, throws an error that contains the seed and the log. */
 export async function randomRun(seed: number): Promise<void> {
   const random = new Random(seed);
   const log: string[] = [];
@@ -52,11 +56,12 @@ export async function randomRun(seed: number): Promise<void> {
     }
     await simulation.runUntil(troubled);
     isTroubled = false;
-    // With the policy migrate a shutdown waits for ever when a strict rule keeps a service there.
+    // Cancel pending shutdowns. With the `migrate` policy, a shutdown waits forever if a strict rule pins a
+    // service to the node.
     for (const node of nodes) simulation.end(node, undefined);
     for (const command of repairs(nodes)) act(command);
     await settle(simulation);
-    // What has failed everywhere waits for a user.
+    // A service in the error state needs user intervention, so disable it before starting it again.
     for (const [sid, { state }] of Object.entries(world.documents.managerStatus?.value.service_status ?? {}))
       if (state === 'error') act(`service ${sid} disabled`);
     await simulation.runUntil(world.time + 30);
@@ -70,7 +75,7 @@ export async function randomRun(seed: number): Promise<void> {
   }
 }
 
-/** Runs until nothing changes any more, or the time of quiet is over. */
+/** Runs until nothing changes anymore or the recovery phase times out. */
 async function settle(simulation: Simulation): Promise<void> {
   const { world } = simulation;
   const state = () =>
@@ -115,7 +120,7 @@ function demandAllRun({ running, documents }: World): void {
   }
 }
 
-/** Rules and services at the beginning. */
+/** Returns the initial rules and services as JSON. */
 const describe = ({ configuration }: Documents): string =>
   JSON.stringify([configuration.rules, [...configuration.services.values()]], (_key, value: unknown) =>
     value instanceof Map ? Object.fromEntries(value) : value,
@@ -220,7 +225,7 @@ function randomDocuments(random: Random, nodes: readonly string[]): Documents {
   };
 }
 
-/** Numbers that only depend on the seed (mulberry32). */
+/** Seeded pseudo-random number generator (mulberry32). */
 class Random {
   constructor(private state: number) {}
 
@@ -235,7 +240,7 @@ class Random {
     return this.next() < probability;
   }
 
-  /** 0 up to `limit` - 1. */
+  /** Returns an integer from 0 to `limit` - 1. */
   number(limit: number): number {
     return Math.floor(this.next() * limit);
   }

@@ -1,4 +1,7 @@
-/** The public form of scenarios: what is optional in it, and how its commands are meant. */
+/**
+ * Tests compatibility with the Proxmox VE scenario format, including its defaults and the meaning of its
+ * commands.
+ */
 import { expect, it } from 'vitest';
 import { play, textOfLine } from './play.ts';
 import { readScenario } from './scenario.ts';

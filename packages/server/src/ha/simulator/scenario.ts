@@ -1,4 +1,4 @@
-/** Scenario directories in the public form of the HA simulator of Proxmox VE. */
+/** Reads scenario directories in the format of the Proxmox VE HA simulator. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseSections, type Section } from '../../config-store/documents/section-document.ts';
@@ -21,21 +21,21 @@ import type { Documents } from './world.ts';
 export interface Scenario {
   readonly title: string;
   readonly nodes: readonly string[];
-  /** Nodes that are on at the beginning, and those without network. */
+  /** Nodes that are initially powered on. `withoutNetwork` lists those among them that have no network. */
   readonly on: readonly string[];
   readonly withoutNetwork: readonly string[];
   readonly documents: Documents;
-  /** Of guests: `backup`. */
+  /** Initial guest locks by service ID, such as `backup`. */
   readonly locks: ReadonlyMap<string, string>;
-  /** Guests that run from the beginning, and where. */
+  /** Guests that are initially running, each with its node. */
   readonly running: ReadonlyMap<string, string>;
-  /** Groups of commands, one after the other. */
+  /** Groups of commands, in execution order. */
   readonly commands: readonly (readonly string[])[];
 }
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** Reads texts by file name; a directory is one way to keep them. */
+/** Parses a scenario. `file` returns the contents of a file by name, for example from a directory. */
 export function readScenario(file: (name: string) => string | undefined): Scenario {
   const json = (name: string): Values => objectOf(parseJson(name, file(name)));
   const hardware = file('hardware_status') === undefined ? usualNodes : json('hardware_status');
@@ -82,7 +82,7 @@ export function readScenario(file: (name: string) => string | undefined): Scenar
   };
 }
 
-/** Where a scenario has no such files. */
+/** Defaults for scenarios without a `hardware_status` or `service_config` file. */
 const usualNodes: Values = { node1: {}, node2: {}, node3: {} };
 const usualServices: Values = Object.fromEntries(
   [1, 2, 3, 4, 5, 6].map((number) => {
@@ -126,14 +126,17 @@ function parseJson(name: string, text: string | undefined): unknown {
 const objectOf = (value: unknown): Values =>
   typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Values) : {};
 
-/** Groups, or one group alone. */
+/** Parses the command list. Each entry is a group of commands or a single command. */
 function commandGroups(value: unknown): string[][] {
   if (!Array.isArray(value)) return [];
   const texts = (group: unknown) => (Array.isArray(group) ? group.map(String) : [String(group)]);
   return value.map(texts);
 }
 
-/** Sections, or JSON with the rules by their IDs. */
+/**
+ * Returns the rules in section config format. The input is either in that format or a JSON object keyed by
+ * rule ID.
+ */
 function rulesText(text = ''): string {
   if (!text.trimStart().startsWith('{')) return text;
   return Object.entries(objectOf(parseJson('rules_config', text)))
@@ -145,7 +148,7 @@ function rulesText(text = ''): string {
     .join('\n');
 }
 
-/** `crs: ha=static` as in the file of a cluster, or JSON. */
+/** Parses the datacenter options from JSON or from the `datacenter.cfg` format, such as `crs: ha=static`. */
 function datacenterOptions(text = ''): Pick<Configuration, 'scheduling' | 'shutdownPolicy'> {
   if (!text.trimStart().startsWith('{')) {
     const value = (key: string) => new RegExp(`^${key}:\\s*(.*)$`, 'm').exec(text)?.[1];
@@ -159,7 +162,7 @@ function datacenterOptions(text = ''): Pick<Configuration, 'scheduling' | 'shutd
   };
 }
 
-/** Most scenarios begin without one. */
+/** Returns the initial manager status, or undefined if there is none, as in most scenarios. */
 function statusOf(values: Values): ManagerStatus | undefined {
   if (Object.keys(objectOf(values.service_status)).length === 0) return undefined;
   return {
@@ -170,7 +173,7 @@ function statusOf(values: Values): ManagerStatus | undefined {
   };
 }
 
-/** The first of these keys that has a number. */
+/** Returns the value of the first key that holds a number. */
 function numberOf(values: Values, keys: readonly string[]): number | undefined {
   const found = keys.map((key) => Number(values[key] ?? Number.NaN)).find((value) => !Number.isNaN(value));
   return found;
@@ -178,7 +181,7 @@ function numberOf(values: Values, keys: readonly string[]): number | undefined {
 
 const cpuKeys = ['maxcpu', 'cpus', 'cpu', 'cores'];
 const memoryKeys = ['maxmem', 'memory', 'mem'];
-/** Of a node for which the scenario says nothing: cores, bytes. */
+/** Default size of a node, in cores and bytes. */
 const usualNode = { cpu: 24, memory: 128 * 2 ** 30 };
 
 function nodeLoad(values: Values): NodeLoad {

@@ -1,4 +1,7 @@
-/** Plays every scenario of test/fixtures/ha-scenarios, in the timing of Proxmox VE and in that of Ryokan: the outcome is the same. */
+/**
+ * Runs every scenario in test/fixtures/ha-scenarios with both Proxmox VE and Ryokan timing, and expects the
+ * same outcome.
+ */
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-/** Runs managers and agents of all nodes of a simulated cluster, in a fixed order on a fake clock. */
+/** Runs the managers and agents of all nodes in a simulated cluster, in a fixed order and on a fake clock. */
 import { Agent } from '../agent.ts';
 import type { Ending } from '../env.ts';
 import { Manager } from '../manager/manager.ts';
@@ -11,14 +11,14 @@ interface Actor {
   readonly env: NodeEnv;
   manager: Manager;
   agent: Agent;
-  /** Rounds to leave out. */
+  /** Number of rounds to skip. */
   skipManager: number;
   skipAgent: number;
-  /** The manager's part of the node is stopped. */
+  /** True if the manager on this node is stopped. */
   managerStopped: boolean;
-  /** When the node has started. */
+  /** Time at which the node finishes booting. */
   readyAt: number;
-  /** Power comes back at this time: the node reboots. */
+  /** Time at which a rebooting node is powered on again. */
   restartsAt?: number | undefined;
 }
 
@@ -43,7 +43,7 @@ export class Simulation {
     this.actors = new Map(nodes.map((name) => [name, this.boot(name)]));
   }
 
-  /** All rounds that begin before this time. */
+  /** Runs all rounds that start before `time`. */
   async runUntil(time: number): Promise<void> {
     const { timing, nodes } = this.world;
     const step = Math.min(timing.step, timing.round / (2 * nodes.size + 1));
@@ -74,7 +74,10 @@ export class Simulation {
     Object.assign(actor, this.boot(name));
   }
 
-  /** Ends a node or only its daemon in order, as soon as HA allows it. Undefined calls that off. */
+  /**
+   * Requests a clean shutdown of a node or a restart of its daemon, which happens as soon as HA allows it.
+   * Pass undefined to cancel the request.
+   */
   end(name: string, ending: Ending | undefined): void {
     this.actor(name).env.going = ending;
   }

@@ -1,35 +1,35 @@
-/** How fast a simulated cluster acts. All in seconds. */
+/** Timing parameters of a simulated cluster. All values are in seconds. */
 import { type AgentOptions, defaultAgentOptions } from '../agent.ts';
 import { defaultManagerOptions, type ManagerOptions } from '../manager/manager.ts';
 
 export interface Timing {
-  /** Between two rounds of a node. */
+  /** Interval between two rounds of a node. */
   readonly round: number;
-  /** Between the steps of one round: manager and agent of each node, one after the other. */
+  /** Interval between the steps of a round, in which each node's manager and agent run in turn. */
   readonly step: number;
-  /** Without heartbeats for so long, a node's HA guests are dead. */
+  /** Time without heartbeats after which the watchdog kills a node's HA guests. */
   readonly watchdog: number;
-  /** What the watchdog does: end the guests of HA, or the whole node. */
+  /** Whether the watchdog kills only the HA guests or the whole node. */
   readonly watchdogEnds: 'guests' | 'node';
-  /** Silence that proves it to the others. */
+  /** Time without heartbeats after which other nodes consider the node fenced. */
   readonly proof: number;
-  /** After which another node may become the manager. */
+  /** Expiry time of the manager lock, after which another node may take over. */
   readonly managerLock: number;
-  /** Between two groups of commands of a scenario. */
+  /** Interval between two command groups of a scenario. */
   readonly commands: number;
-  /** How long the run goes on after the last of them. */
+  /** Time that the simulation keeps running after the last command group. */
   readonly rest: number;
   readonly manager: ManagerOptions;
   readonly agent: AgentOptions;
-  /** What starts, stops and moves of guests take. */
+  /** Durations of starting, stopping and migrating a guest. */
   readonly start: number;
   readonly stop: number;
   readonly migrate: number;
-  /** From power on to the first round of a node. */
+  /** Time from power-on to a node's first round. */
   readonly boot: number;
 }
 
-/** That of Ryokan: see docs/guide/ha.md. */
+/** Ryokan's timing. See docs/guide/ha.md. */
 const ryokan: Timing = {
   round: 1,
   step: 0,
@@ -47,7 +47,7 @@ const ryokan: Timing = {
   boot: 20,
 };
 
-/** That of Proxmox VE: rounds of 20 s, in which published scenarios are written. */
+/** Timing of Proxmox VE with 20-second rounds, which the published scenarios assume. */
 const pve: Timing = {
   ...ryokan,
   round: 20,

@@ -1,6 +1,6 @@
 /**
- * A simulated cluster: documents, nodes, guests, and what happens to them without anybody's order: clocks, watchdogs, work
- * that ends. It knows nothing of managers and agents.
+ * A simulated cluster with its config documents, nodes and guests. It also models the events that happen on
+ * their own: the clock, watchdogs and finishing jobs. It is independent of the managers and agents.
  */
 import type { Configuration } from '../configuration.ts';
 import type { Revised, Work } from '../env.ts';
@@ -9,7 +9,10 @@ import type { AgentStatus, ManagerStatus } from '../status.ts';
 import { FakeServices } from './fake-service.ts';
 import type { Timing } from './timing.ts';
 
-/** What all nodes share. Replaced as a whole, so that a node without network keeps what it has seen last. */
+/**
+ * State shared by all nodes. It is immutable and replaced as a whole, so a disconnected node keeps the last
+ * version it saw.
+ */
 export interface Documents {
   readonly configuration: Configuration;
   readonly managerStatus?: Revised<ManagerStatus>;
@@ -23,17 +26,22 @@ export interface SimulatedNode {
   readonly name: string;
   power: boolean;
   network: boolean;
-  /** It can read and write the documents; off: it has its locks and heartbeats all the same. */
+  /**
+   * Whether the node can read and write the documents. Its locks and heartbeats work even if this is false.
+   */
   writable: boolean;
-  /** Its copy of the documents is kept up to date. */
+  /** Whether the node's copy of the documents is kept up to date. */
   updated: boolean;
-  /** What it has seen last. */
+  /** Last version of the documents that the node has seen. */
   seen: Documents;
-  /** Last heartbeat under the guard. Undefined: not protected. */
+  /** Time of the last heartbeat under the guard, or undefined if the node is not protected. */
   beat: number | undefined;
-  /** It has ended its protection while guests ran, so that silence proves nothing. */
+  /**
+   * True if the node released its protection while guests were running, so its silence does not prove that
+   * they are stopped.
+   */
   unguarded: boolean;
-  /** The watchdog has fired since the last heartbeat. */
+  /** True if the watchdog has fired since the last heartbeat. */
   expired: boolean;
 }
 
@@ -45,21 +53,21 @@ export interface Job {
 }
 
 export interface LogLine {
-  /** Seconds since the beginning. */
+  /** Seconds since the start of the simulation. */
   readonly time: number;
   readonly level: 'info' | 'warning' | 'error';
-  /** `pve1/crm`, `pve1/lrm`, `watchdog`, `hardware`, `cmdlist`. */
+  /** Origin of the message, such as `pve1/crm`, `pve1/lrm`, `watchdog`, `hardware` or `cmdlist`. */
   readonly source: string;
   readonly text: string;
 }
 
 export type Log = (line: LogLine) => void;
 
-/** What goes wrong on its own. */
+/** Fault injection hooks. */
 export interface Faults {
-  /** Whether this work fails. */
+  /** Returns whether this action should fail. */
   fails(work: Work, node: string): boolean;
-  /** Whether the answer to a transaction that was made gets lost. */
+  /** Returns whether the response to a committed transaction should be lost. */
   losesAnswer(): boolean;
 }
 
@@ -67,9 +75,9 @@ export interface WorldOptions {
   readonly timing: Timing;
   readonly onLog: Log;
   readonly faults: Faults;
-  /** Whether these nodes have a quorum; by default more than half of all. */
+  /** Returns whether these nodes form a quorum. Defaults to more than half of all nodes. */
   readonly isQuorum?: ((present: readonly string[]) => boolean) | undefined;
-  /** What speaks against a guest on a node. */
+  /** Returns why a node cannot run a guest. */
   readonly obstacle?: ((sid: string, node: string) => string | undefined) | undefined;
 }
 
@@ -78,19 +86,19 @@ export class World {
   readonly timing: Timing;
   readonly faults: Faults;
   readonly nodes: ReadonlyMap<string, SimulatedNode>;
-  /** Nodes on which a guest runs; more than one would be the end of its disk. */
+  /** Nodes on which each guest is running. More than one node would corrupt the guest's disk. */
   readonly running = new Map<string, Set<string>>();
-  /** Work that a scenario lets fail, so many times. */
+  /** Failures injected by the scenario, each with its remaining count. */
   readonly failures: { sid: string; kind: Work['kind']; node: string | undefined; left: number }[] = [];
-  /** Locks of guests: `backup`. */
+  /** Guest locks by service ID, such as `backup`. */
   readonly locks = new Map<string, string>();
   readonly jobs = new Map<string, Job>();
   managerLock: { readonly node: string; readonly since: number } | undefined;
-  /** Called when a guest begins to run on a node, for checks. */
+  /** Called when a guest starts running on a node, so that tests can check invariants. */
   onRun: (sid: string, node: string) => void = () => {};
   private readonly fakes = new FakeServices();
   private active: Job[] = [];
-  /** Until the next guest starts or ends. */
+  /** Cached result of `loadOf`, valid until a guest starts or stops. */
   private load: { readonly of: Load; readonly now: Load } | undefined;
 
   constructor(
@@ -118,7 +126,7 @@ export class World {
     );
   }
 
-  /** Goes on to another moment: watchdogs fire and work ends in their order. */
+  /** Advances the clock to `time`, firing watchdogs and finishing jobs in chronological order. */
   advance(time: number): void {
     for (const at of this.momentsUntil(time)) {
       this.time = at;
@@ -142,7 +150,7 @@ export class World {
     return node;
   }
 
-  /** Nodes that can talk to this one, itself included. */
+  /** Returns the nodes that can communicate with this node, including the node itself. */
   partition(name: string): readonly SimulatedNode[] {
     const own = this.node(name);
     if (!own.power) return [];
@@ -159,7 +167,10 @@ export class World {
     return this.options.obstacle?.(sid, node);
   }
 
-  /** A transaction of a node on the shared documents. The answer may get lost after it was made. */
+  /**
+   * Runs a node's transaction on the shared documents. It may return false after committing, to simulate a
+   * lost response.
+   */
   transact(node: string, change: (documents: Documents) => Documents | undefined): boolean {
     if (!this.hasQuorum(node) || !this.node(node).writable) return false;
     const after = change(this.documents);
@@ -174,16 +185,16 @@ export class World {
     if (node.power === power) return;
     node.power = power;
     if (power) return;
-    // Its watchdog ends with it.
+    // The watchdog stops when the node loses power.
     node.expired = true;
-    // So does what has locked its guests.
+    // The tasks that hold its guests' locks die too.
     for (const sid of this.locks.keys()) if (this.ownerOf(sid) === name) this.locks.delete(sid);
     this.endGuests(name);
     for (const job of this.active) if (job.node === name) job.outcome = 'failed';
     this.active = this.active.filter(({ outcome }) => outcome === 'running');
   }
 
-  /** With the guests as they run now. */
+  /** Returns the load, updated with where the guests are currently running. */
   loadOf(load: Load): Load {
     if (this.load?.of === load) return this.load.now;
     const guests = new Map(load.guests);
@@ -201,7 +212,7 @@ export class World {
     return this.running.get(sid)?.has(node) ?? false;
   }
 
-  /** None of the guests of HA runs there, and none can start. */
+  /** Returns whether no HA guest is running on the node and none can start there. */
   isFenced(name: string): boolean {
     const node = this.nodes.get(name);
     if (!node) return true;
@@ -222,7 +233,10 @@ export class World {
     return this.documents.configuration.services.get(sid)?.node;
   }
 
-  /** The transaction before a start. The guest counts as running from here on: nobody can tell when its first write comes. */
+  /**
+   * Runs the transaction that precedes a start. The guest counts as running from then on, because its first
+   * write could come at any time.
+   */
   private claim(name: string, { sid, epoch }: Work): boolean {
     const node = this.node(name);
     const isMade = this.transact(name, (documents) => {
@@ -242,7 +256,7 @@ export class World {
     const fails = isLocked || this.isMeantToFail(work, node) || this.faults.fails(work, node);
     if (work.kind === 'start') {
       if (fails) this.runsOn(work.sid).delete(node);
-      // A guard may have ended it meanwhile.
+      // The guard may have killed the guest in the meantime.
       job.outcome = this.isRunning(work.sid, node) ? 'done' : 'failed';
     } else if (work.kind === 'stop') {
       if (!fails) this.runsOn(work.sid).delete(node);
@@ -259,7 +273,7 @@ export class World {
     return failure !== undefined;
   }
 
-  /** The new node takes the guest over by a transaction, and only then lets it run. */
+  /** Completes a migration. The target takes ownership in a transaction and only then resumes the guest. */
   private handOver(node: string, work: Extract<Work, { kind: 'migrate' }>): boolean {
     const { sid, target, online } = work;
     const isReachable = this.partition(node).some(({ name }) => name === target);
@@ -305,7 +319,10 @@ export class World {
     this.endGuests(node.name);
   }
 
-  /** When something happens by itself up to a moment, and that moment. */
+  /**
+   * Returns the sorted times of all job completions and watchdog expiries before `time`, followed by `time`
+   * itself.
+   */
   private momentsUntil(time: number): readonly number[] {
     const moments = new Set<number>([time]);
     for (const { ends } of this.active) if (ends > this.time && ends < time) moments.add(ends);
@@ -317,7 +334,10 @@ export class World {
   }
 }
 
-/** Another owner and epoch for a guest; undefined when it belongs to another node by now. */
+/**
+ * Assigns a guest to a new node and increments its epoch. Returns undefined if the guest no longer belongs to
+ * `from`.
+ */
 export function moveGuest(
   documents: Documents,
   sid: string,

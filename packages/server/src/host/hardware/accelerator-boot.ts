@@ -1,15 +1,15 @@
 /**
- * The assembled boot sector of the accelerator self-test. Its source, with every instruction explained, is
- * accelerator-boot.s; a test assembles that again and compares.
+ * The assembled boot sector for the accelerator self-test. The commented source is accelerator-boot.s, and a
+ * test checks that it assembles to these bytes.
  */
 
-/** Exit codes by which the test guest ends QEMU (isa-debug-exit: 2 * value + 1). */
+/** QEMU exit codes that the test guest triggers through isa-debug-exit (2 * value + 1). */
 export const exitCodes = { passed: 99, noLongMode: 101 } as const;
 
 /** Port of the isa-debug-exit device that the test guest writes to. */
 export const exitPort = 0xf4;
 
-/** Machine code from the start of the sector; zeroes follow up to the signature. */
+/** Base64 machine code at the start of the sector. The rest is zero-filled up to the boot signature. */
 const code =
   '+jHAjtiOwI7QvAB86hF8AAD79PoPARb4fA8gwAwBDyLAZuopfAAACABmuBAAjtiOwI7QuAEAAIAPog+64h1yBbAy5vT0/DHA' +
   'vwAQAAC5AAwAAPOrxwUAEAAAAyAAAMcFABgAAAMgAADHBQAgAAADMAAAxwUAMAAAgwAAAA8g4AwgDyLguAAQAAAPIti5gAAA' +
@@ -18,7 +18,7 @@ const code =
 
 const sectorSize = 512;
 
-/** The 512 bytes of the sector. */
+/** Returns the 512-byte boot sector. */
 export function bootSector(): Buffer {
   const sector = Buffer.alloc(sectorSize);
   Buffer.from(code, 'base64').copy(sector);

@@ -66,7 +66,7 @@ describe('loadAccelerator', () => {
   it('keeps a result and uses it as long as nothing changes', async () => {
     const first = await loadAccelerator(options());
     expect(first.accelerator).toBe('tcg');
-    // A mark in the kept result shows where the next answer comes from.
+    // Alter the cached result to detect whether the next call reads it.
     mark('kvm');
     expect((await loadAccelerator(options())).accelerator).toBe('kvm');
     expect(readAccelerator(options().stateFile, 'auto')).toBe('kvm');

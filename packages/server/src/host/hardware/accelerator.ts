@@ -1,7 +1,7 @@
 /**
- * Which accelerator guests run with. A /dev/kvm says little: inside clouds, micro-VMs and broken nesting it may be
- * there and open, and still no ordinary guest gets through it. So the node runs a tiny real guest to 64-bit mode and
- * believes that.
+ * Detects the accelerator for guests. A /dev/kvm that can be opened does not prove that KVM works,
+ * particularly in clouds, micro-VMs and broken nested virtualization. The node therefore boots a tiny test
+ * guest into 64-bit mode and decides based on the outcome.
  */
 import { readFileSync, statSync } from 'node:fs';
 import { chmod, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
@@ -14,30 +14,32 @@ import { parseCpuInfo } from '../process/procfs.ts';
 import { bootSector, exitCodes, exitPort } from './accelerator-boot.ts';
 
 export type Accelerator = 'kvm' | 'tcg';
-/** The node's setting: `auto` tests, the others are taken as they are. */
+/** The node's accelerator setting. `auto` runs the self-test, while the other values are used as given. */
 export type AcceleratorSetting = 'auto' | Accelerator;
 
 export interface AcceleratorResult {
   readonly accelerator: Accelerator;
-  /** Why, for people: one sentence that says what to do if anything can be done. */
+  /** Human-readable, one-sentence explanation, including a remedy if there is one. */
   readonly reason: AnyText;
-  /** How long the test took; 0 when nothing was tested. */
+  /** Duration of the self-test, or 0 if none ran. */
   readonly tookMs: number;
 }
 
 export interface TestOptions {
-  /** The user that guests run as: the test must not succeed only because it is root. */
+  /**
+   * UID that guests run as. The self-test uses it so that it does not pass only because of root privileges.
+   */
   readonly uid?: number;
   readonly gid?: number;
-  /** Default `kvm`. `tcg` proves the test guest itself. */
+  /** Defaults to `kvm`. Use `tcg` to verify the test guest itself. */
   readonly accelerator?: Accelerator;
-  /** Milliseconds until the guest must be through; default 2500. */
+  /** Timeout for the test guest in ms. Defaults to 2500. */
   readonly timeout?: number;
-  /** Default `qemu-system-x86_64`. */
+  /** Defaults to `qemu-system-x86_64`. */
   readonly qemu?: string;
-  /** Default `/dev/kvm`. */
+  /** Defaults to `/dev/kvm`. */
   readonly kvmDevice?: string;
-  /** What follows `-cpu`; default `max`, which asks for nothing that may be missing. */
+  /** Value for `-cpu`. Defaults to `max`, which requests only features that are available. */
   readonly cpu?: string;
 }
 
@@ -45,13 +47,21 @@ const defaultTimeout = 2_500;
 const defaultQemu = 'qemu-system-x86_64';
 const defaultKvmDevice = '/dev/kvm';
 
-/** How long a killed QEMU may take to go; one that hangs in the kernel must not hang the node. */
+/**
+ * Time in ms to wait for a killed QEMU to exit. A process that is stuck in the kernel must not block the
+ * node.
+ */
 const killGrace = 400;
 
-/** The BIOS does not boot from a disk smaller than one cylinder; the rest of the image is a hole. */
+/**
+ * The BIOS does not boot from a disk smaller than one cylinder. The image is sparse after the boot sector.
+ */
 const imageSize = 1024 * 1024;
 
-/** Runs the test guest. Never rejects: whatever goes wrong is a reason for emulation. Ends within timeout + 0.4 s. */
+/**
+ * Runs the test guest. Never rejects, because any failure selects emulation (tcg). Completes within the
+ * timeout plus 0.4 s.
+ */
 export async function testAccelerator(options: TestOptions = {}): Promise<AcceleratorResult> {
   const started = performance.now();
   const result = (accelerator: Accelerator, reason: AnyText): AcceleratorResult => ({
@@ -76,13 +86,13 @@ const noDevice = (device: string): Text =>
     'kvm.noDevice',
   )`${device} is missing. Enable the processor's virtualization (VT-x, AMD-V) in the firmware, load the module kvm_intel or kvm_amd, or, on a virtual machine, enable nested virtualization`;
 
-/** Undefined when the guest came through, otherwise why not. */
+/** Returns undefined if the test guest passed, or the reason why it failed. */
 async function runTestGuest(accelerator: Accelerator, options: TestOptions): Promise<Text | undefined> {
   const timeout = options.timeout ?? defaultTimeout;
   const qemu = options.qemu ?? defaultQemu;
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-accelerator-'));
   try {
-    // Readable for the guests' user, whatever the umask.
+    // Make the image readable by the guest user, regardless of the umask.
     await chmod(folder, 0o755);
     const image = join(folder, 'boot.img');
     await writeFile(image, bootSector());
@@ -108,7 +118,7 @@ function unkillable(after: number): Promise<Text> {
   return new Promise((resolve) => setTimeout(() => resolve(text), after).unref());
 }
 
-/** A PC as small as it gets. */
+/** Returns the QEMU arguments for a minimal PC. */
 function testGuestArguments(accelerator: Accelerator, cpu: string, image: string): string[] {
   const blockdev = {
     'node-name': 'boot',
@@ -141,7 +151,7 @@ function explain(error: unknown, accelerator: Accelerator, options: TestOptions,
       'kvm.noPermission',
     )`The user of the guests (UID ${options.uid ?? process.getuid?.() ?? 0}) has no permission to open ${device}. Add it to the group that owns the device`;
   }
-  // run() kills with SIGKILL when the time is over; QEMU itself ends by others (SIGABRT).
+  // run() sends SIGKILL on timeout. A QEMU crash results in a different signal, such as SIGABRT.
   if (/ended by SIGKILL/.test(error.message)) {
     return msg(
       'kvm.tooSlow',
@@ -160,10 +170,10 @@ function explain(error: unknown, accelerator: Accelerator, options: TestOptions,
 }
 
 export interface LoadOptions extends TestOptions {
-  /** Where the result is kept between starts of the node. */
+  /** File that caches the result across node restarts. */
   readonly stateFile: string;
   readonly setting: AcceleratorSetting;
-  /** Test again even if nothing has changed. */
+  /** Rerun the self-test even if the cached result is still valid. */
   readonly force?: boolean;
 }
 
@@ -172,13 +182,13 @@ interface KeptResult extends AcceleratorResult {
 }
 
 /**
- * What guests of this node run with. The test runs once a boot and again when QEMU, /dev/kvm or the guests' user
- * change; otherwise the kept result is returned.
+ * Returns the accelerator for this node's guests. The self-test runs once per boot, and again when QEMU,
+ * /dev/kvm or the guest user changes. Otherwise the cached result is returned.
  */
 export async function loadAccelerator(options: LoadOptions): Promise<AcceleratorResult> {
   if (options.setting !== 'auto') {
     const reason = msg('kvm.setting')`The setting 'accelerator' of the node is ${options.setting}`;
-    // The guests' side reads the file only; see readAccelerator.
+    // An explicit setting is not cached. `readAccelerator` reads the state file only for `auto`.
     return { accelerator: options.setting, reason, tookMs: 0 };
   }
   const key = circumstances(options);
@@ -193,8 +203,8 @@ export async function loadAccelerator(options: LoadOptions): Promise<Accelerator
 }
 
 /**
- * The accelerator from the setting or the last loadAccelerator, without testing: for a worker that starts a guest.
- * Without a kept result it is tcg, which works everywhere.
+ * Returns the accelerator from the setting or from the result cached by `loadAccelerator`, without running
+ * the self-test. Used by workers that start guests. Falls back to tcg, which works everywhere.
  */
 export function readAccelerator(stateFile: string, setting: AcceleratorSetting): Accelerator {
   return setting === 'auto' ? (readKept(stateFile)?.accelerator ?? 'tcg') : setting;
@@ -205,7 +215,7 @@ function readKept(stateFile: string): KeptResult | undefined {
     const kept = JSON.parse(readTextIfPresent(stateFile) ?? 'null') as Partial<KeptResult> | null;
     if (kept?.accelerator !== 'kvm' && kept?.accelerator !== 'tcg') return undefined;
     const reason = textOfWire(kept.reason);
-    // Older versions kept their reason in English only: test again.
+    // Ignore results from older versions, whose reason is not translatable, so that the self-test reruns.
     if (typeof kept.key !== 'string' || !reason) return undefined;
     return {
       accelerator: kept.accelerator,
@@ -214,12 +224,15 @@ function readKept(stateFile: string): KeptResult | undefined {
       tookMs: Number(kept.tookMs ?? 0),
     };
   } catch {
-    // Half a file of an older version: test again.
+    // Ignore a truncated file from an older version, so that the self-test reruns.
     return undefined;
   }
 }
 
-/** Everything that a result rests on, as text to compare. A stat of the program is as good as its version and free. */
+/**
+ * Returns a cache key that covers everything the result depends on. A stat of the QEMU binary detects
+ * upgrades more cheaply than querying its version.
+ */
 function circumstances(options: TestOptions): string {
   const cpu = parseCpuInfo(readFileSync('/proc/cpuinfo', 'utf8')).model;
   const boot = readTextIfPresent('/proc/sys/kernel/random/boot_id')?.trim();
@@ -233,7 +246,7 @@ function statText(path: string | undefined): string {
   try {
     if (path === undefined) return 'none';
     const { mode, uid, gid, size, mtimeMs, ino } = statSync(path);
-    // A device's times change when it is used.
+    // A device's timestamps change on use, so leave them out.
     const version = (mode & 0o170000) === 0o100000 ? `${size}/${mtimeMs}/${ino}` : 'device';
     return `${path} ${mode.toString(8)} ${uid}:${gid} ${version}`;
   } catch {

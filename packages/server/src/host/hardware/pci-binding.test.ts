@@ -1,4 +1,4 @@
-/** A tree like /sys in which writing to a driver's files does what the kernel does. */
+/** Root of a fake /sys tree, in which writes to driver files emulate the kernel's behavior. */
 import {
   existsSync,
   mkdirSync,

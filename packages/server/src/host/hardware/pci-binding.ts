@@ -1,7 +1,7 @@
 /**
- * Giving PCI devices to guests: the kernel's vfio-pci driver takes them over from their own driver, and mediated devices
- * are made of them (kernel documentation: driver-api/vfio.rst, driver-api/vfio-mediated-device.rst).
- * Everything goes through files below /sys; tests put a tree of their own there.
+ * Prepares PCI devices for passthrough by rebinding them to vfio-pci or by creating mediated devices on them.
+ * See driver-api/vfio.rst and driver-api/vfio-mediated-device.rst in the kernel documentation. All operations
+ * go through sysfs, which tests replace with a fake tree.
  */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { run } from '../process/exec.ts';
 import { deviceFolder, groupMembers, type PciDevice, pciDevice } from './pci.ts';
 
-/** Where the tree is, how it is written to, and how a driver is loaded. */
+/** Access to sysfs and kernel module loading, replaceable in tests. */
 export interface PciHost {
   readonly sys: string;
   write(path: string, text: string): void;
@@ -27,7 +27,10 @@ export const realPciHost: PciHost = {
 
 export const vfioDriver = 'vfio-pci';
 
-/** The device at an address. Rejects when there is none, or when nothing keeps it from the node's own memory. */
+/**
+ * Returns the device at `address`. Throws if it does not exist or if no IOMMU isolates it from the node's
+ * memory.
+ */
 export function demandPassable(
   address: string,
   host: PciHost = realPciHost,
@@ -51,7 +54,10 @@ export function demandPassable(
   return { ...device, iommuGroup };
 }
 
-/** Refuses a group of which a part stays with the node: VFIO opens whole groups only. `passed` go to the guest. */
+/**
+ * Throws if the node still uses a device in the IOMMU group, because VFIO can only open whole groups.
+ * `passed` contains the addresses that are passed through to the guest.
+ */
 export function demandWholeGroup(
   group: number,
   passed: ReadonlySet<string>,
@@ -71,7 +77,10 @@ export function demandWholeGroup(
   );
 }
 
-/** Hands the device to vfio-pci. Returns the driver that had it: undefined for none, and when vfio-pci had it already. */
+/**
+ * Binds the device to vfio-pci and returns its previous driver. Returns undefined if it had no driver or was
+ * already bound to vfio-pci.
+ */
 export async function bindToVfio(address: string, host: PciHost = realPciHost): Promise<string | undefined> {
   const { driver } = demandPassable(address, host);
   if (driver === vfioDriver) return undefined;
@@ -105,14 +114,14 @@ export async function bindToVfio(address: string, host: PciHost = realPciHost): 
   return driver;
 }
 
-/** Gives a device back to the driver that it had. Safe to repeat. */
+/** Rebinds a device to its original driver. Idempotent. */
 export function restoreDriver(address: string, driver: string, host: PciHost = realPciHost): void {
   const device = pciDevice(address, host.sys);
   if (!device) return;
   const folder = deviceFolder(address, host.sys);
   host.write(join(folder, 'driver_override'), '\n');
   if (device.driver === vfioDriver) {
-    // Whatever the guest has begun on it ends here.
+    // Reset the device to stop any operations that the guest started.
     if (existsSync(join(folder, 'reset'))) tryWrite(host, join(folder, 'reset'), '1');
     host.write(join(folder, 'driver/unbind'), address);
   }
@@ -120,13 +129,15 @@ export function restoreDriver(address: string, driver: string, host: PciHost = r
     host.write(join(host.sys, 'bus/pci/drivers_probe'), address);
 }
 
-/** The id that a guest's mediated device always has; by it left ones are found. */
+/**
+ * Returns the UUID of a guest's mediated device. It is deterministic so that leftover devices can be found.
+ */
 export function mediatedUuid(vmid: number, index: number): string {
   const hex = (value: number, length: number) => value.toString(16).padStart(length, '0');
   return `00000000-0000-${hex(index, 4)}-0000-${String(vmid).padStart(12, '0')}`;
 }
 
-/** Makes a mediated device; returns its folder. */
+/** Creates a mediated device and returns its sysfs directory. */
 export function makeMediated(
   parent: string,
   type: string,
@@ -148,7 +159,7 @@ export function makeMediated(
   return made;
 }
 
-/** Removes the mediated devices of a guest that has ended. Safe to repeat. */
+/** Removes the mediated devices of a stopped guest. Idempotent. */
 export function removeMediated(vmid: number, host: PciHost = realPciHost): void {
   const folder = join(host.sys, 'bus/mdev/devices');
   if (!existsSync(folder)) return;
@@ -163,6 +174,6 @@ function tryWrite(host: PciHost, path: string, text: string): void {
   try {
     host.write(path, text);
   } catch {
-    // A device that cannot be reset, or that is going away by itself.
+    // The device does not support reset or is already being removed.
   }
 }

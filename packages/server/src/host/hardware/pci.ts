@@ -1,24 +1,24 @@
 /**
- * PCI devices as the kernel shows them below /sys (Documentation/ABI/testing/sysfs-bus-pci and vfio-mediated-device).
- * `sys` is another root of that tree for tests.
+ * Reads PCI devices from sysfs (see Documentation/ABI/testing/sysfs-bus-pci and vfio-mediated-device). Tests
+ * pass a different sysfs root as `sys`.
  */
 import { existsSync, readdirSync, readlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { readTextIfPresent } from '../files.ts';
 
 export interface PciDevice {
-  /** `0000:01:00.0` */
+  /** Full PCI address, such as `0000:01:00.0`. */
   readonly address: string;
-  /** Hexadecimal with 0x in front, as the kernel writes them. */
+  /** The class and IDs are hexadecimal strings with a 0x prefix, as in sysfs. */
   readonly class: string;
   readonly vendor: string;
   readonly device: string;
   readonly subsystemVendor?: string;
   readonly subsystemDevice?: string;
-  /** Undefined when no IOMMU is in use. */
+  /** Undefined if the IOMMU is disabled. */
   readonly iommuGroup?: number;
   readonly mediated: boolean;
-  /** The driver that has it. */
+  /** Name of the bound driver. */
   readonly driver?: string;
 }
 
@@ -38,7 +38,7 @@ export function pciDevices(sys = defaultSys): PciDevice[] {
     .filter((device) => device !== undefined);
 }
 
-/** One device by its full address; undefined when there is none. */
+/** Returns the device with the given full address, or undefined if it does not exist. */
 export function pciDevice(address: string, sys = defaultSys): PciDevice | undefined {
   const folder = deviceFolder(address, sys);
   const read = (name: string) => readTextIfPresent(join(folder, name))?.trim();
@@ -61,12 +61,15 @@ export function pciDevice(address: string, sys = defaultSys): PciDevice | undefi
   };
 }
 
-/** `01:00.0` as `0000:01:00.0`. */
+/** Adds the default PCI domain if it is missing, so `01:00.0` becomes `0000:01:00.0`. */
 export function fullAddress(address: string): string {
   return /^[0-9a-f]+:[0-9a-f]+:/i.test(address) ? address : `0000:${address}`;
 }
 
-/** The functions that an address means: itself, or without a function number all that are there. */
+/**
+ * Expands an address to full function addresses. An address without a function number selects all functions
+ * of the device.
+ */
 export function pciFunctions(address: string, sys = defaultSys): string[] {
   const full = fullAddress(address);
   if (/\.[0-9a-f]$/.test(full)) return [full];
@@ -75,7 +78,7 @@ export function pciFunctions(address: string, sys = defaultSys): string[] {
     .sort();
 }
 
-/** Devices that share an IOMMU group: they can only be passed through together. Bridges count for nothing here. */
+/** Returns the devices in an IOMMU group, excluding bridges. They can only be passed through together. */
 export function groupMembers(group: number, sys = defaultSys): string[] {
   return names(join(sys, 'kernel/iommu_groups', String(group), 'devices'))
     .filter((address) => !pciDevice(address, sys)?.class.startsWith('0x06'))
@@ -108,7 +111,7 @@ function names(folder: string): string[] {
   }
 }
 
-/** Last part of where a symbolic link points. */
+/** Returns the base name of a symlink's target. */
 function link(path: string): string | undefined {
   try {
     return basename(readlinkSync(path));
@@ -117,7 +120,7 @@ function link(path: string): string | undefined {
   }
 }
 
-/** Names of vendors and devices from Debian's package pci.ids, where it is installed. */
+/** Looks up vendor and device names in Debian's pci.ids package, if it is installed. */
 export class PciNames {
   private readonly vendors = new Map<string, { name: string; devices: Map<string, string> }>();
   private readonly subsystems = new Map<string, string>();
@@ -125,7 +128,7 @@ export class PciNames {
   constructor(text = readTextIfPresent('/usr/share/misc/pci.ids') ?? '') {
     let vendor: { name: string; devices: Map<string, string> } | undefined;
     for (const line of text.split('\n')) {
-      // Classes follow behind the vendors.
+      // The vendor list ends where the class list starts.
       if (/^C /.test(line)) break;
       const match = /^(\t{0,2})([0-9a-f]{4})(?: ([0-9a-f]{4}))? {2}(.*)$/.exec(line);
       if (!match) continue;

@@ -1,4 +1,4 @@
-/** USB devices as the kernel shows them below /sys (Documentation/ABI/stable/sysfs-bus-usb). */
+/** Reads USB devices from sysfs (Documentation/ABI/stable/sysfs-bus-usb). */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextIfPresent } from '../files.ts';
@@ -6,20 +6,20 @@ import { readTextIfPresent } from '../files.ts';
 export interface UsbDevice {
   readonly bus: number;
   readonly number: number;
-  /** Ports from the root hub down, `2.3`; undefined for a root hub. */
+  /** Port path from the root hub, such as `2.3`. Undefined for a root hub. */
   readonly path?: string;
   readonly class: number;
-  /** Four hexadecimal digits. */
+  /** Vendor ID as four hexadecimal digits. */
   readonly vendor: string;
   readonly product: string;
-  /** Mbit/s. */
+  /** Speed in Mbit/s. */
   readonly speed: string;
   readonly manufacturerName?: string;
   readonly productName?: string;
   readonly serial?: string;
 }
 
-/** `sys` is another root of the tree for tests. */
+/** Lists all USB devices. Tests pass a different sysfs root as `sys`. */
 export function usbDevices(sys = '/sys'): UsbDevice[] {
   const folder = join(sys, 'bus/usb/devices');
   let found: string[];

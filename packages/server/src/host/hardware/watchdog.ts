@@ -1,6 +1,6 @@
 /**
- * Watchdogs of this machine (kernel documentation, watchdog/watchdog-api). There may be several, and their numbers change
- * between boots, so they are told apart by their identity.
+ * Finds the host's watchdog devices (see watchdog/watchdog-api in the kernel documentation). Device numbers
+ * can change between boots, so watchdogs are distinguished by their identity string.
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,15 +10,18 @@ import { readTextIfPresent } from '../files.ts';
 import { run } from '../process/exec.ts';
 
 export interface Watchdog {
-  /** `/dev/watchdog0` */
+  /** Device path, such as `/dev/watchdog0`. */
   readonly path: string;
-  /** `iTCO_wdt` */
+  /** Identity reported by the driver, such as `iTCO_wdt`. */
   readonly identity: string;
 }
 
 const software = /^Software Watchdog$/i;
 
-/** Hardware first: the software one cannot reset a kernel that hangs. `root`: of /sys. */
+/**
+ * Lists the watchdogs in the sysfs directory `root`. Hardware watchdogs come first, because the software
+ * watchdog cannot reset a hung kernel.
+ */
 export function watchdogs(root = '/sys/class/watchdog'): Watchdog[] {
   let names: string[];
   try {
@@ -35,8 +38,8 @@ export function watchdogs(root = '/sys/class/watchdog'): Watchdog[] {
 }
 
 /**
- * The watchdog for HA. `wanted`: an identity or a path. Without one the best that there is; the kernel's own, whose module is loaded,
- * where there is no hardware.
+ * Returns the watchdog for HA, or throws if there is none. `wanted` is an identity or a device path. By
+ * default, prefers a hardware watchdog and falls back to loading the softdog module.
  */
 export async function demandWatchdog(wanted: string | undefined): Promise<Watchdog> {
   const watchdog = await chooseWatchdog(wanted);

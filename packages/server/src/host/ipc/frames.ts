@@ -1,9 +1,11 @@
 /**
- * Multiplexed frames over one Unix socket, between gateway and daemon.
+ * Multiplexes calls between gateway and daemon over one Unix socket.
  *
- * Frame: u32 length of what follows, u32 channel, u8 type, u32 length of the JSON head, head, body bytes; big-endian.
- * A channel carries one call: `request`, answered by `response` (complete), or by `head` and any number of `data` and
- * one `end`. `cancel` from the caller ends it early.
+ * Frame layout (big-endian): u32 length of the rest, u32 channel, u8 type, u32 length of the JSON head, head,
+ * body.
+ *
+ * Each channel carries one call. A `request` is answered either by a complete `response`, or by a `head`, any
+ * number of `data` frames and an `end`. The caller can abort the call with `cancel`.
  */
 import type { Socket } from 'node:net';
 
@@ -13,17 +15,22 @@ export type FrameType = (typeof FrameType)[keyof typeof FrameType];
 export interface Frame {
   readonly channel: number;
   readonly type: FrameType;
-  /** Parsed JSON head; undefined when empty. */
+  /** Parsed JSON head, or undefined if it is empty. */
   readonly head: unknown;
   readonly body: Buffer;
 }
 
 const prefix = 13;
 const none = Buffer.alloc(0);
-/** Larger frames mean a broken peer: request bodies are limited to 512 KiB, replies are far smaller than this. */
+/**
+ * Maximum frame size. A larger frame indicates a broken peer, because request bodies are limited to 512 KiB
+ * and responses stay far below this size.
+ */
 const maxFrame = 256 * 1024 * 1024;
 
-/** Bodies up to this size (bytes) are copied behind their head: one piece costs less to write than two. */
+/**
+ * Bodies up to this size are copied into the same buffer as the head, because one write is cheaper than two.
+ */
 const copied = 16 * 1024;
 
 /** Sends and receives frames on a connected socket. */
@@ -31,7 +38,7 @@ export class FrameConnection {
   private readonly socket: Socket;
   private chunks: Buffer[] = [];
   private buffered = 0;
-  /** Frames of this turn of the event loop; they leave in one system call. */
+  /** Frames queued during the current event loop iteration. They are written in a single system call. */
   private outgoing: Buffer[] = [];
 
   constructor(socket: Socket, onFrame: (frame: Frame) => void) {
@@ -39,7 +46,7 @@ export class FrameConnection {
     socket.on('data', (chunk: Buffer) => this.receive(chunk, onFrame));
   }
 
-  /** Queues a frame; false when the peer reads too slowly and the caller should wait for `drained`. */
+  /** Queues a frame. Returns false on backpressure, in which case the caller should wait for `drained`. */
   send(channel: number, type: FrameType, head?: unknown, body: Buffer = none): boolean {
     const text = head === undefined ? '' : JSON.stringify(head);
     const headLength = Buffer.byteLength(text);

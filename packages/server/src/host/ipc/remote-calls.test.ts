@@ -4,7 +4,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { expect, it } from 'vitest';
 import { type Channel, RemoteCalls } from './remote-calls.ts';
 
-/** Two ends of a channel; what passes is cloned, as between processes. */
+/** Returns both ends of an in-memory channel. Messages are cloned, as in real IPC. */
 function channels(): [Channel, Channel] {
   const ends = [new EventEmitter(), new EventEmitter()] as const;
   const end = (own: EventEmitter, other: EventEmitter): Channel => ({

@@ -1,12 +1,12 @@
 /**
- * Calls between two processes that are connected by an IPC channel of Node.js, in both directions. Functions among the
- * arguments work on the other side: a call to one comes back here, and its result is always a promise there.
+ * Bidirectional RPC between two processes over a Node.js IPC channel. Function arguments are proxied, so
+ * calling one in the remote process runs it in the original process and always returns a promise.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { textOfWire, type WireText } from '@ryokan/api/text.ts';
 import { errorCode } from '../files.ts';
 
-/** Both `process` with a channel and a ChildProcess. */
+/** An IPC endpoint, implemented by both `process` and ChildProcess. */
 export interface Channel {
   readonly connected: boolean;
   send?(message: object, callback: (error: Error | null) => void): boolean;
@@ -25,7 +25,7 @@ type Message =
   | { readonly call: number; readonly to: string | number; readonly args: readonly unknown[] }
   | { readonly reply: number; readonly value?: unknown; readonly problem?: Problem };
 
-/** How a function travels. */
+/** Wire representation of a function argument. */
 interface FunctionMark {
   readonly $function: number;
 }
@@ -41,7 +41,7 @@ export class RemoteCalls {
   private readonly functions = new Map<number, (...args: unknown[]) => unknown>();
   private next = 0;
 
-  /** `target`: what the other side may call by name. */
+  /** `target` holds the functions that the other process may call by name. */
   constructor(
     private readonly channel: Channel,
     private readonly target: Target = {},
@@ -49,7 +49,7 @@ export class RemoteCalls {
     channel.on('message', (message) => void this.receive(message as Message));
   }
 
-  /** Resolves to what the other side's function of that name gives. Its errors keep code and text. */
+  /** Calls a function in the other process and resolves to its result. Errors keep their code and text. */
   call(name: string | number, args: readonly unknown[]): Promise<unknown> {
     const call = ++this.next;
     const given: number[] = [];
@@ -63,7 +63,7 @@ export class RemoteCalls {
     });
   }
 
-  /** Ends all calls that wait for an answer: the other side is gone. */
+  /** Rejects all pending calls. Call this when the other process has exited. */
   close(reason: Error): void {
     for (const { reject } of this.waiting.values()) reject(reason);
   }
@@ -106,7 +106,7 @@ export class RemoteCalls {
     const call = (...args: unknown[]) => this.call(value.$function, args);
     return (...args: unknown[]) => {
       const result = call(...args);
-      // Callbacks that only tell something are not waited for.
+      // Callers do not await notification callbacks, so avoid an unhandled rejection.
       result.catch(() => {});
       return result;
     };

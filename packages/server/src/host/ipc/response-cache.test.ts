@@ -7,7 +7,7 @@ test('the same body of a name passes once, another one replaces it', () => {
   const sender = new SentBodies();
   const receiver = new ReceivedBodies();
   let passed = 0;
-  /** As over the connection: a copy of the bytes, or none. */
+  /** Simulates the connection, which transfers either a copy of the body or no bytes. */
   const send = (name: string, body: Buffer): Buffer => {
     const mark = sender.mark(name, body);
     const bytes = mark?.repeat ? Buffer.alloc(0) : Buffer.from(body);
@@ -23,7 +23,7 @@ test('the same body of a name passes once, another one replaces it', () => {
   expect(send('a', second).equals(second)).toBe(true);
   expect(send('a', second).equals(second)).toBe(true);
   expect(passed).toBe(30_000);
-  // Equal bytes in another buffer: the sender does not compare them.
+  // The sender compares by identity, so equal bytes in another buffer are sent again.
   expect(send('a', large(2)).equals(second)).toBe(true);
   expect(passed).toBe(40_000);
 });

@@ -1,24 +1,31 @@
 /**
- * Large answers that are the same for many calls, such as the list of 10,000 guests, pass between daemon and gateway
- * once. The sender names them; the receiver keeps the latest of each name, and when the sender has the very same bytes
- * to send again it sends the name alone. Both ends of a connection see the frames in the same order, so the sender knows
- * what the receiver has. Names are few and fixed, which bounds what is kept.
+ * Avoids resending large response bodies that many calls share, such as a list of 10,000 guests, from daemon
+ * to gateway. The sender names each body and the receiver caches the latest body per name. If the body is
+ * unchanged, the sender transmits only its name.
+ *
+ * Both ends see frames in the same order, so the sender knows what the receiver has cached. The set of names
+ * is small and fixed, which bounds the cache size.
  */
 
-/** Shorter bodies are sent as they are: the name would save nothing. */
+/** Minimum body size for caching. Smaller bodies are not worth it. */
 const worthKeeping = 4096;
 
-/** Part of a frame's head. `repeat`: the frame has no body, it is the one kept by this name. */
+/**
+ * Cache reference in a frame's head. If `repeat` is true, the frame has no body and the receiver uses the one
+ * cached under `name`.
+ */
 export interface KeptMark {
   readonly name: string;
   readonly repeat: boolean;
 }
 
-/** What the other end of one connection keeps. */
+/** Tracks which bodies the receiver of a connection has cached. */
 export class SentBodies {
   private readonly sent = new Map<string, Buffer>();
 
-  /** The mark for the frame that sends `body`; undefined when it is to be sent as it is. */
+  /**
+   * Returns the cache reference for the frame that carries `body`, or undefined if the body is not cacheable.
+   */
   mark(name: string | undefined, body: Buffer): KeptMark | undefined {
     if (name === undefined || body.length < worthKeeping) return undefined;
     const repeat = this.sent.get(name) === body;
@@ -27,11 +34,13 @@ export class SentBodies {
   }
 }
 
-/** The bodies that came over one connection and may be sent again. */
+/** Caches the bodies received on a connection. */
 export class ReceivedBodies {
   private readonly kept = new Map<string, Buffer>();
 
-  /** The body that a frame with this mark stands for; the same buffer as long as it is the same body. */
+  /**
+   * Returns the body of a frame with this cache reference. Repeated bodies return the same Buffer instance.
+   */
   resolve({ name, repeat }: KeptMark, body: Buffer): Buffer {
     if (!repeat) {
       this.kept.set(name, body);

@@ -1,4 +1,4 @@
-/** Files that the daemon has put into the spool for one caller: sent, and gone. */
+/** Sends one-time download files that the daemon has written to the spool, and deletes them. */
 import { randomBytes } from 'node:crypto';
 import { open, unlink } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { recordUnexpected } from '../unexpected-errors.ts';
 
-/** A new name for such a file. */
+/** Returns a random name for a spool file. */
 export const spooledName = (): string => `download-${randomBytes(16).toString('hex')}`;
 
 const namePattern = /^download-[0-9a-f]{32}$/;
 
-/** Never throws: what goes wrong ends this answer alone. */
+/** Sends a spool file as the response. Never throws, so an error aborts only this response. */
 export async function sendFile(
   spool: string,
   name: string,
@@ -22,13 +22,13 @@ export async function sendFile(
     if (!namePattern.test(name)) throw new Error(`'${name}' is no file to be sent`);
     const path = join(spool, name);
     const file = await open(path);
-    // It lives on as long as it is open.
+    // The data stays readable through the open handle.
     await unlink(path);
     const { size } = await file.stat();
     response.writeHead(200, 'OK', { ...headers, 'Content-Length': String(size) });
     await pipeline(file.createReadStream(), response);
   } catch (error) {
-    // A client that goes away in between is nothing unexpected.
+    // A client disconnecting mid-download is normal.
     if (!response.destroyed) recordUnexpected(error, 'a download');
     response.destroy();
   }

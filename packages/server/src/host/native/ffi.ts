@@ -1,8 +1,8 @@
-/** Functions of the system's libraries, called by way of koffi, on the threads of libuv. */
+/** Calls functions in system libraries through koffi, on the libuv thread pool. */
 
 type Library = ReturnType<typeof import('koffi')['load']>;
 
-/** Opens a library of the system at the first call: most processes never need it. */
+/** Returns a function that loads a system library on first use, because most processes never need it. */
 export function nativeLibrary<T>(file: string, use: (library: Library) => T): () => Promise<T> {
   let loaded: Promise<T> | undefined;
   return () => {
@@ -16,10 +16,10 @@ export interface NativeFunction {
   async(...args: readonly unknown[]): void;
 }
 
-/** What threads work with. Nothing else keeps the garbage collector from it. */
+/** Keeps the arguments of in-flight calls from being garbage collected. */
 const inUse = new Set<readonly unknown[]>();
 
-/** Resolves with what the function returns. */
+/** Calls a native function on the thread pool and resolves with its return value. */
 export function onThread(work: NativeFunction, ...args: readonly unknown[]): Promise<unknown> {
   return new Promise((resolve, reject) => {
     inUse.add(args);

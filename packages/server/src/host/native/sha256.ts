@@ -1,6 +1,7 @@
 /**
- * SHA-256 of pieces of data of some megabytes on the threads of libuv, by the system's libcrypto. Node.js hashes on its own thread, which
- * the threads then wait for, or copies the data first (Web Crypto), which costs more than the hash.
+ * Computes SHA-256 of multi-megabyte buffers on the libuv thread pool with the system's libcrypto. Node.js
+ * either hashes on the main thread, which leaves the pool waiting, or first copies the data (Web Crypto),
+ * which costs more than hashing it.
  */
 import { type NativeFunction, nativeLibrary, onThread } from './ffi.ts';
 
@@ -24,7 +25,7 @@ function succeed(result: unknown): void {
 
 const free: unknown[] = [];
 
-/** Hashes the data and, if given, a short text after it. */
+/** Hashes `data`, followed by an optional short `suffix`. */
 export async function sha256OnThread(data: Buffer, behind?: Buffer): Promise<Buffer> {
   const { newContext, begin, update, end } = await library();
   const context = free.pop() ?? newContext();

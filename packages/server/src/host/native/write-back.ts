@@ -1,4 +1,7 @@
-/** Writing early what files have in the page cache, so that the disk is not idle until somebody waits for it; sync_file_range(2). */
+/**
+ * Starts writeback of dirty pages early with sync_file_range(2), so that the disk does not sit idle until the
+ * final sync.
+ */
 import type { FileHandle } from 'node:fs/promises';
 import { nativeLibrary, onThread } from './ffi.ts';
 
@@ -10,8 +13,8 @@ const syncRange = nativeLibrary('libc.so.6', (library) =>
 );
 
 /**
- * The disk begins to write this part of the file, which is no promise that it ends: errors come with the sync that has to follow.
- * `length`: 0 for all that is behind `offset`.
+ * Starts writeback of a file range without waiting for it. The caller must still sync the file, which is
+ * where errors are reported. A `length` of 0 means up to the end of the file.
  */
 export async function beginWriteBack(file: FileHandle, offset = 0, length = 0): Promise<void> {
   await onThread(await syncRange(), file.fd, offset, length, startsWriting);

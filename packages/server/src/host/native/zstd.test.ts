@@ -39,7 +39,7 @@ it('rejects what is damaged, no frame, or states a size beyond all reason', asyn
   const packed = (await compress(text)) as Buffer;
   const cut = packed.subarray(0, packed.length - 3);
   const huge = Buffer.from(packed);
-  // The frame's header: magic number, descriptor with a size of 8 bytes, that size.
+  // Frame header: the magic number, a descriptor that selects an 8-byte content size, and the size.
   const header = Buffer.concat([huge.subarray(0, 4), Buffer.from([0xe0]), Buffer.alloc(8, 0x7f)]);
   for (const data of [cut, Buffer.from('no frame at all'), Buffer.alloc(0), header])
     await expect(decompress(data)).rejects.toThrow(/damaged/);

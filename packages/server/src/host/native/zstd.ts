@@ -1,26 +1,34 @@
 /**
- * Small pieces of data packed by zstd in this process, on the threads of libuv. Streams go through the program. The library is that of
- * the system, which dpkg itself needs. It can write into memory that is used again (util/buffer-pool.ts): new memory costs as much
- * time as unpacking, because the kernel clears each page.
+ * Compresses small buffers with zstd in-process, on the libuv thread pool. Streams use the zstd command
+ * instead. The system's libzstd is always installed because dpkg depends on it.
+ *
+ * Output can go to a reused buffer (util/buffer-pool.ts). Fresh memory costs as much time as decompression,
+ * because the kernel zeroes every page.
  */
 
 import { type NativeFunction, nativeLibrary, onThread } from './ffi.ts';
 
-/** Calls the library on a thread. Gives the bytes that it has written, or the negative number of an error. */
+/** Calls libzstd on the thread pool. Resolves to the number of bytes written or a negative error code. */
 type Work = (target: Buffer, room: number, source: Buffer, ...level: number[]) => Promise<number>;
 
 interface Zstd {
   readonly pack: Work;
   readonly unpack: Work;
-  /** Bytes of the content as the frame states them; negative when it does not, or is none. */
+  /**
+   * Returns the content size in bytes from the frame header. Negative if the size is unknown or the data is
+   * not a zstd frame.
+   */
   contentSize(frame: Buffer): number;
 }
 
 const level = 1;
-/** ZSTD_CONTENTSIZE_ERROR and ZSTD_error_dstSize_tooSmall */
+/** ZSTD_CONTENTSIZE_ERROR and ZSTD_error_dstSize_tooSmall. */
 const noFrame = -2;
 const tooSmall = -70;
-/** Bytes. Where a frame does not state its size, room for this much is tried first; no blob of a datastore has more than the other. */
+/**
+ * Initial and maximum output sizes. The initial size is tried first for frames that do not state their size.
+ * No datastore blob exceeds the maximum.
+ */
 const usualSize = 4 * 1024 ** 2;
 const largestSize = 128 * 1024 ** 2;
 
@@ -50,7 +58,10 @@ function onThreads(newContext: () => unknown, work: NativeFunction): Work {
   };
 }
 
-/** Undefined when it does not get shorter. `memory`: for the result, where there is enough of it. */
+/**
+ * Compresses `data`, or returns undefined if that would not reduce its size. The result is written to
+ * `memory` if it is large enough.
+ */
 export async function compress(data: Buffer, memory?: Buffer): Promise<Buffer | undefined> {
   const { pack } = await zstd();
   const room = data.length - 1;
@@ -62,7 +73,7 @@ export async function compress(data: Buffer, memory?: Buffer): Promise<Buffer | 
   throw new Error(`zstd could not pack the data: error ${-length}`);
 }
 
-/** Rejects for what is no zstd frame, or is damaged. */
+/** Decompresses a zstd frame. Rejects if the data is corrupt or not a zstd frame. */
 export async function decompress(data: Buffer, memory?: Buffer): Promise<Buffer> {
   const { unpack, contentSize } = await zstd();
   const stated = contentSize(data);

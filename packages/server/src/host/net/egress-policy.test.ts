@@ -33,7 +33,7 @@ test.each([
   ]).toEqual([network, open, true]);
 });
 
-/** Spellings that URLs have for 127.0.0.1. */
+/** Different ways to write a loopback address in a URL. */
 test.each([
   'http://127.1/',
   'http://2130706433/',

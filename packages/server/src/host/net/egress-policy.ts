@@ -1,7 +1,8 @@
 /**
- * Which addresses the node connects to on behalf of somebody else. Who may let it fetch a URL could otherwise read what
- * only the node itself can reach: services on its loopback interface, the metadata service of a cloud. The address that
- * is really connected to is what counts, so names are judged when they are resolved for the connection.
+ * Restricts the addresses that the node connects to on behalf of a user (SSRF protection). Otherwise a user
+ * who may make the node fetch a URL could read services on its loopback interface or a cloud metadata
+ * service. Host names are checked when the connection resolves them, so the check applies to the address
+ * actually used.
  */
 import { lookup } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
@@ -9,9 +10,10 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
 /**
- * - `any`: everything;
- * - `network`: not this node, not the local link (RFC 3927, RFC 4291: cloud metadata services are there), no multicast;
- * - `public`: besides, none of the private networks (RFC 1918, RFC 6598, RFC 4193).
+ * - `any`: allows all addresses.
+ * - `network`: blocks loopback, multicast and link-local addresses (RFC 3927, RFC 4291), which cloud metadata
+ *   services use.
+ * - `public`: also blocks private networks (RFC 1918, RFC 6598, RFC 4193).
  */
 export type Reach = 'any' | 'network' | 'public';
 
@@ -46,7 +48,10 @@ const refusedBy: Readonly<Record<Exclude<Reach, 'any'>, BlockList>> = {
   public: listOf([...ownRanges, ...privateRanges]),
 };
 
-/** May a connection go to this IP address? IPv4 addresses written as IPv6 ones (mapped, NAT64) count as what they are. */
+/**
+ * Returns true if the policy allows connections to this IP address. IPv4-mapped and NAT64 addresses are
+ * checked as IPv4.
+ */
 export function isReachable(address: string, reach: Reach): boolean {
   if (reach === 'any') return true;
   const [plain = ''] = address.split('%');
@@ -56,10 +61,10 @@ export function isReachable(address: string, reach: Reach): boolean {
   return family !== 0 && !refusedBy[reach].check(plain, family === 6 ? 'ipv6' : 'ipv4');
 }
 
-/** The IPv4 address inside ::ffff:a.b.c.d and 64:ff9b::a.b.c.d, however it is written. */
+/** Extracts the IPv4 address from any notation of ::ffff:a.b.c.d or 64:ff9b::a.b.c.d. */
 function embeddedIpv4(address: string): string | undefined {
   if (isIP(address) !== 6) return undefined;
-  // The URL parser writes every IPv6 address in its shortest form, with hexadecimal groups only.
+  // The URL parser normalizes IPv6 addresses to their shortest form, with hexadecimal groups only.
   const shortest = new URL(`http://[${address}]/`).hostname.slice(1, -1);
   const match = /^(?:::ffff:|64:ff9b::)([0-9a-f]{1,4}):([0-9a-f]{1,4})$/.exec(shortest);
   if (!match) return undefined;
@@ -68,9 +73,10 @@ function embeddedIpv4(address: string): string | undefined {
 }
 
 /**
- * Options for the one connection to a host (a name, an address, or a URL's [address]): its name is resolved once, by the
- * connection itself, so that no second answer of the name service can lead elsewhere. Throws 'forbidden' for an address
- * out of reach; behind a name the connection fails with it.
+ * Returns connection options that enforce the policy for `host`, which is a name, an IP address or a
+ * bracketed IPv6 address. A name is resolved only once, by the connection itself, which prevents DNS
+ * rebinding. Throws 'forbidden' for a blocked IP address. For a blocked name, the connection fails with that
+ * error.
  */
 export function reachOptions(host: string, reach: Reach): { readonly lookup: LookupFunction } {
   const plain = host.replace(/^\[(.*)\]$/, '$1');
@@ -79,8 +85,9 @@ export function reachOptions(host: string, reach: Reach): { readonly lookup: Loo
 }
 
 /**
- * For programs that connect by themselves: throws 'forbidden' at once, where their own words would say less. A name that is
- * not known here may be known to the program's proxy.
+ * Throws 'forbidden' if `host` is blocked. Used before running programs that open their own connections,
+ * because their error messages are less clear. An unresolvable name passes, because the program's proxy may
+ * be able to resolve it.
  */
 export async function demandReach(host: string, reach: Reach): Promise<void> {
   const { lookup: resolve } = reachOptions(host, reach);
@@ -89,7 +96,7 @@ export async function demandReach(host: string, reach: Reach): Promise<void> {
   if (error instanceof RyokanError) throw error;
 }
 
-/** Resolves names for connections; addresses out of reach are as good as not there. */
+/** Returns a DNS lookup function that filters out blocked addresses. */
 function reachableLookup(reach: Reach): LookupFunction {
   return (hostname, options, callback) => {
     lookup(hostname, { ...options, all: true }, (error, addresses) => {

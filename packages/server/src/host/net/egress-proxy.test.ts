@@ -16,7 +16,10 @@ beforeAll(async () => {
 });
 afterAll(() => void server.close());
 
-/** What a client of the proxy gets: by the whole address, or through a connection of its own. */
+/**
+ * Sends a GET with an absolute URL or a CONNECT through the proxy. Returns the status, followed by the body
+ * for GET.
+ */
 const ask = (proxy: string, method: 'GET' | 'CONNECT', path: string): Promise<string> =>
   new Promise((resolve, reject) => {
     const asked = request(proxy, { method, path, agent: false });

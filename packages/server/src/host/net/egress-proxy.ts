@@ -1,7 +1,7 @@
 /**
- * The way out to the network for programs that fetch on behalf of a user: an HTTP proxy that connects only to addresses
- * within that user's reach. Each name is resolved once, by the connection itself (egress-policy.ts), for redirects too,
- * since the program comes back for them.
+ * An HTTP proxy for programs that download on behalf of a user. It connects only to addresses that the user
+ * is allowed to reach. Each host name is resolved once, by the connection itself (egress-policy.ts).
+ * Redirects are checked too, because the program follows them through the proxy.
  */
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
@@ -17,12 +17,13 @@ import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type Reach, reachOptions } from './egress-policy.ts';
 
-/** Where the proxy's socket appears in a sandbox, see egress-relay.ts. */
+/** Path of the proxy socket inside a sandbox. See egress-relay.ts. */
 export const proxySocket = '/egress.sock';
 
 /**
- * Gives `work` the path of the proxy's socket in `folder`, or its address on the loopback interface. When `work` fails
- * after the proxy has refused an address, it rejects with that refusal, which programs tell badly.
+ * Runs `work` with a temporary proxy, passing either its socket path in `folder` or its loopback URL. If
+ * `work` fails after the proxy has blocked an address, rejects with the proxy's error, because programs
+ * report it poorly.
  */
 export async function withEgressProxy<T>(
   reach: Reach,
@@ -58,7 +59,7 @@ function egressProxy(reach: Reach, onRefusal: (error: RyokanError) => void): Ser
     return { status: refused ? 403 : 502, text: messageOf(error) };
   };
   const server = createServer((request, response) => forward(request, response, reach, explain));
-  // HTTPS: the program speaks to the server itself, through a connection that is only passed on.
+  // HTTPS: open a CONNECT tunnel. The client negotiates TLS with the server directly.
   server.on('connect', (request: IncomingMessage, client: Socket, head: Buffer) => {
     const fail = (error: unknown) => {
       const { status, text } = explain(error);
@@ -85,7 +86,7 @@ function egressProxy(reach: Reach, onRefusal: (error: RyokanError) => void): Ser
   return server;
 }
 
-/** Plain HTTP: the program sends the whole address. */
+/** Forwards a plain HTTP request, in which the client sends an absolute URL. */
 function forward(
   request: IncomingMessage,
   response: ServerResponse,

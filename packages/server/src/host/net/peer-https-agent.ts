@@ -1,7 +1,7 @@
 /**
- * Connections from one node of a cluster to the API of another. Both ends show the certificate of their API, and know the
- * other's by its fingerprint in cluster.json: no authority has to vouch for it, and nothing is sent before it is known who
- * listens.
+ * HTTPS agent for calls from one cluster node to another node's API. Both sides present their API certificate
+ * and verify the peer's against its fingerprint in cluster.json, so no CA is needed. No data is sent before
+ * the server is verified.
  */
 import { Agent } from 'node:https';
 import type { Duplex } from 'node:stream';
@@ -11,48 +11,54 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 
 export interface NodeAddress {
   readonly address: string;
-  /** In another network, for when the first one does not answer. */
+  /** Fallback address on a second network, used if the first does not respond. */
   readonly address1?: string | undefined;
-  /** Of its API. */
+  /** API port. */
   readonly port: number;
-  /** SHA-256 of the certificate of its API. */
+  /** SHA-256 fingerprint of the API certificate. */
   readonly fingerprint: string;
 }
 
-/** Where the gateway sends a call that another node answers. */
+/** Target of a call that the gateway forwards to another node. */
 export interface Destination extends NodeAddress {
-  /** Says on whose behalf, see cluster/rpc/forwarding-token.ts; shown in the header `passHeader`. */
+  /**
+   * Forwarding token that identifies the caller (see cluster/rpc/forwarding-token.ts). Sent in the
+   * `forwardingTokenHeader` header.
+   */
   readonly pass: string;
-  /** Milliseconds until a connection must stand. */
+  /** Connection timeout in ms. */
   readonly connectTimeout: number;
 }
 
 export const passHeader = 'ryokan-pass';
 
-/** PEM texts of the node that calls. */
+/** Certificate and key of the calling node, in PEM format. */
 export interface NodeIdentity {
   readonly cert: string;
   readonly key: string;
 }
 
 /**
- * What nodes call each other in the TLS handshake. Only where it is named a gateway asks for a client's certificate: browsers
- * that have one would bother people with a dialog.
+ * TLS server name (SNI) for connections between nodes. A gateway requests a client certificate only for this
+ * name, because browsers that have one would prompt the user.
  */
 export const nodeServerName = 'node.ryokan.internal';
 
-/** No connection came about: the node is off, cut off, or another one. Clients know it as status 595. */
+/**
+ * Thrown if no connection could be established because the node is down, unreachable or presents the wrong
+ * certificate. Clients see status 595.
+ */
 export class ConnectError extends Error {}
 
 export interface NodeAgentOptions {
   readonly identity?: NodeIdentity | undefined;
-  /** Milliseconds until a connection must stand. */
+  /** Connection timeout in ms. */
   readonly connectTimeout: number;
-  /** Keeps connections for the next call. */
+  /** Reuse connections for later calls. */
   readonly keepAlive?: boolean;
 }
 
-/** Milliseconds after which the second link is tried beside the first. */
+/** Delay in ms before the second link is tried in parallel with the first. */
 const firstLinkTime = 700;
 
 export class NodeAgent extends Agent {
@@ -72,7 +78,7 @@ export class NodeAgent extends Agent {
       this.open(address, (error, socket) => done?.(error, socket));
       return;
     }
-    // The second link gets its turn when the first has failed or is slow; who answers first is used.
+    // Try the second link if the first fails or is slow, and use whichever connects first.
     let failed = 0;
     let isDone = false;
     const settle = (error: Error | null, socket: Duplex) => {
@@ -101,7 +107,7 @@ export class NodeAgent extends Agent {
       servername: nodeServerName,
       cert: identity?.cert,
       key: identity?.key,
-      // Checked below, by its fingerprint.
+      // The certificate is verified by fingerprint below.
       rejectUnauthorized: false,
       ALPNProtocols: ['http/1.1'],
     });

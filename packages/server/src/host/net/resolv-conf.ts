@@ -1,4 +1,4 @@
-/** The node's own name servers, resolv.conf(5). */
+/** Reads the node's DNS settings from resolv.conf(5). */
 import { readTextIfPresent } from '../files.ts';
 
 export interface NameService {
@@ -7,8 +7,8 @@ export interface NameService {
 }
 
 /**
- * Reads resolv.conf(5): at most three servers. Those on the loopback address serve this machine only (systemd-resolved,
- * dnsmasq) and mean nothing to a guest.
+ * Parses resolv.conf(5) and returns at most three servers. Loopback servers (systemd-resolved, dnsmasq) are
+ * skipped because guests cannot reach them.
  */
 export function parseResolvConf(text: string): NameService {
   const servers: string[] = [];
@@ -17,12 +17,12 @@ export function parseResolvConf(text: string): NameService {
     const [keyword, ...values] = line.trim().split(/\s+/);
     const [first] = values;
     if (keyword === 'nameserver' && first && !/^(127\.|::1$)/.test(first)) servers.push(first);
-    // The last one counts.
+    // The last entry wins.
     if (keyword === 'search' || keyword === 'domain') search = values;
   }
   return { servers: servers.slice(0, 3), search };
 }
 
-/** What the node itself asks, and what its guests ask unless their configuration says otherwise. */
+/** Returns the node's DNS settings, which are also the default for its guests. */
 export const nodeNameService = (): NameService =>
   parseResolvConf(readTextIfPresent('/etc/resolv.conf') ?? '');

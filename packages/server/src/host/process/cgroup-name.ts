@@ -1,6 +1,6 @@
 /**
- * Name of the control group that holds the guests of a node. Several nodes on one machine can have the same name, such as
- * those of two labs, so a node outside of the usual data folder adds a mark of its own.
+ * Chooses the name of the cgroup that holds a node's guests. Nodes on the same machine can have the same name
+ * (for example in two labs), so a node with a non-default data directory appends a hash of its path.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { readPidFile } from './pidfile.ts';
 
 const usualFolder = '/var/lib/ryokan';
 
-/** What earlier releases use everywhere. */
+/** Returns the name without a hash, which earlier releases use for every data directory. */
 const plainName = (node: string): string => `ryokan-${node}`;
 
 const fileOf = (paths: DataPaths): string => join(paths.run, 'control-group');
@@ -22,11 +22,14 @@ export function ownName(folder: string, node: string): string {
   return `${plainName(node)}-${createHash('sha256').update(path).digest('hex').slice(0, 8)}`;
 }
 
-/** The name in use. */
+/** Returns the cgroup name that is currently in use. */
 export const controlGroupName = (paths: DataPaths, node: string): string =>
   readTextIfPresent(fileOf(paths))?.trim() || plainName(node);
 
-/** Called before a node runs. Guests that run stay in their groups, so their name holds until a start finds none. */
+/**
+ * Chooses and records the cgroup name before the node starts. Running guests stay in their cgroups, so the
+ * name changes only on a start with no running guests.
+ */
 export async function chooseControlGroup(paths: DataPaths, node: string): Promise<void> {
   const inUse = controlGroupName(paths, node);
   const name = [paths.qemuRun, paths.lxcRun].some(hasRunning) ? inUse : ownName(paths.root, node);

@@ -34,8 +34,8 @@ test('version 2 alone', () => {
 });
 
 /**
- * A tree that looks like the unified hierarchy: this machine's kernel has its CPU controllers in version 1, so what is
- * written to version 2 is checked on plain files. test/integration/vm/cgroup.test.ts meets the real kernel.
+ * Root of a fake unified hierarchy. The test machine may have its CPU controllers on cgroup v1, so v2 writes
+ * are checked on plain files. test/integration/vm/cgroup.test.ts tests against the real kernel.
  */
 let root = '';
 beforeEach(() => {

@@ -1,7 +1,7 @@
 /**
- * One control group a guest: CPU limit, weight and affinity, on cgroup v1 and v2. Where a controller is missing
- * (containers, small kernels) guests run all the same and the caller gets a warning to show.
- * Interfaces: kernel documentation, admin-guide/cgroup-v1 and cgroup-v2.
+ * Manages one cgroup per guest for CPU limit, weight and affinity, on cgroup v1 and v2. If a controller is
+ * missing (in containers or on minimal kernels), guests still run and the caller gets a warning to display.
+ * See admin-guide/cgroup-v1 and cgroup-v2 in the kernel documentation.
  */
 
 import {
@@ -22,48 +22,54 @@ import { isAlive } from './procfs.ts';
 
 const controllers = ['cpu', 'cpuacct', 'cpuset'] as const;
 type Controller = (typeof controllers)[number];
-/** What containers use beyond that. */
+/** Additional controllers used by containers. */
 const containerControllers = ['memory', 'blkio', 'freezer'] as const;
 
-/** Where controllers are mounted. One folder can serve several controllers. */
+/** Mount points of the cgroup controllers. Several controllers can share a mount point. */
 export interface CgroupMounts {
   readonly v1: Readonly<Partial<Record<Controller | (typeof containerControllers)[number], string>>>;
-  /** The unified hierarchy and the controllers it really has. */
+  /** The unified hierarchy and its available controllers. */
   readonly v2?: { readonly path: string; readonly controllers: readonly string[] };
 }
 
 export interface CpuSettings {
-  /** CPU time in cores, 0.5 is half a core; 0 or undefined: no limit. */
+  /** CPU time limit in cores (0.5 is half a core). 0 or undefined means unlimited. */
   readonly cpulimit?: number;
-  /** Weight against other guests; undefined: the default of the cgroup version (1024 or 100). */
+  /** CPU weight relative to other guests. Defaults to 1024 on cgroup v1 and 100 on v2. */
   readonly cpuunits?: number;
-  /** Host CPUs to run on: `0,2-3`; undefined: all. */
+  /** Host CPUs to run on, such as `0,2-3`. Defaults to all CPUs. */
   readonly affinity?: string;
 }
 
 export interface CgroupStats {
-  /** CPU time used since the group was made, in microseconds; undefined where no controller counts it. */
+  /** CPU time used since the cgroup was created. Undefined if no controller accounts for it. */
   readonly cpuMicroseconds?: number;
-  /** Time in which processes waited because of cpulimit. */
+  /** Time for which processes were throttled by cpulimit. */
   readonly throttledMicroseconds?: number;
 }
 
 export interface GuestCgroup {
-  /** The group's folders, one a hierarchy in use. */
+  /** The cgroup's directories, one per hierarchy in use. */
   readonly folders: readonly string[];
-  /** Makes the group and applies settings. Returns what could not be done, one sentence each. */
+  /** Creates the cgroup and applies the settings. Returns a warning for each step that failed. */
   apply(settings: CpuSettings): AnyText[];
-  /** Puts a process with all its threads into the group. Returns warnings as `apply` does. */
+  /** Moves a process and all its threads into the cgroup. Returns warnings like `apply`. */
   addProcess(pid: number): AnyText[];
   stats(): CgroupStats;
-  /** Removes the group; processes still in it move up. No error when it is not there. */
+  /**
+   * Removes the cgroup, moving any remaining processes up the hierarchy. Does nothing if the cgroup does not
+   * exist.
+   */
   remove(): void;
 }
 
-/** The quota's period: 100 ms, the kernel's default. */
+/** CPU quota period of 100 ms, the kernel's default. */
 const periodMicroseconds = 100_000;
 
-/** Reads /proc/self/mountinfo. Layout: proc(5); the fields after ` - ` are type, source and super options. */
+/**
+ * Parses /proc/self/mountinfo (see proc(5)). The fields after ` - ` are the type, source and superblock
+ * options.
+ */
 export function parseCgroupMounts(
   mountinfo: string,
   readControllers: (mount: string) => string[],
@@ -86,7 +92,7 @@ export function parseCgroupMounts(
 
 let detected: CgroupMounts | undefined;
 
-/** This host's mounts, looked at once. */
+/** Returns this host's cgroup mounts. The result is cached. */
 export function cgroupMounts(): CgroupMounts {
   detected ??= parseCgroupMounts(readTextIfPresent('/proc/self/mountinfo') ?? '', (mount) =>
     (readTextIfPresent(join(mount, 'cgroup.controllers')) ?? '').split(/\s+/).filter(Boolean),
@@ -95,8 +101,8 @@ export function cgroupMounts(): CgroupMounts {
 }
 
 /**
- * The group of a guest. `parent`: that of its node, see cgroup-name.ts.
- * A hierarchy of version 1 that has the CPU controller wins: a version 2 mount beside it is then for other uses.
+ * Returns the cgroup of a guest. `parent` is the node's cgroup (see cgroup-name.ts). Uses v1 if the CPU
+ * controller is mounted there, because a v2 mount on such a host serves other purposes.
  */
 export function guestCgroup(
   vmid: number,
@@ -160,10 +166,11 @@ class CgroupV1 implements GuestCgroup {
     const warnings: AnyText[] = [];
     for (const folder of this.folders) for (const one of [dirname(folder), folder]) makeFolder(one, warnings);
     const cpu = this.folderOf('cpu');
-    // All guests together weigh as much as one process of the host on each CPU, not as one process in all.
+    // Give all guests combined the weight of one host process per CPU. The default would be that of a single
+    // process.
     if (cpu) tryWrite(join(cpu, '..', 'cpu.shares'), String(1024 * availableParallelism()));
     const cpuset = this.mounts.cpuset;
-    // A cpuset is born empty, on every level, and takes no process before both files have a value.
+    // A new cpuset is empty at every level and accepts no processes until both files are set.
     if (cpuset) for (const file of ['cpuset.cpus', 'cpuset.mems']) inherit(cpuset, this.name, file, warnings);
     return warnings;
   }
@@ -238,7 +245,10 @@ class CgroupV2 implements GuestCgroup {
     for (const folder of this.folders) removeGroup(folder);
   }
 
-  /** A group has a controller only when its parents pass it on; that can be refused, so each is tried alone. */
+  /**
+   * Creates the cgroup. A controller is available only if the ancestors enable it in cgroup.subtree_control.
+   * That can fail, so each controller is enabled separately.
+   */
   private create(warnings: AnyText[]): string | undefined {
     const folder = this.folders[0];
     if (!this.mount || !folder) return undefined;
@@ -263,13 +273,16 @@ function missing(option: string, controller: string): AnyText {
   return msg('node.noControlGroup')`${option} has no effect: this node has no control group '${controller}'`;
 }
 
-/** Writes a setting. A failure matters only when the setting was asked for (`option` names it). */
+/**
+ * Writes a setting. A failure adds a warning only if the setting was explicitly requested, in which case
+ * `option` is its name.
+ */
 function set(path: string, value: string, option: string | undefined, warnings: AnyText[]): void {
   const problem = tryWrite(path, value);
   if (problem && option) warnings.push(msg('node.settingFailed')`${option} has no effect: ${problem}`);
 }
 
-/** Undefined when it worked, else the reason. */
+/** Returns undefined on success, or the reason for the failure. */
 function tryWrite(path: string, value: string): AnyText | undefined {
   try {
     writeFileSync(path, value);
@@ -288,7 +301,10 @@ function explain(error: unknown, path: string): AnyText {
   return textOf(error);
 }
 
-/** The upper one is the containers' too, and their root has to get through it, whatever the mask of this process. */
+/**
+ * Creates a cgroup directory with mode 0755, regardless of the umask. Containers share the parent cgroup, and
+ * their root user must be able to traverse it.
+ */
 function makeFolder(folder: string, warnings: AnyText[]): void {
   try {
     mkdirSync(folder, { recursive: true });
@@ -298,7 +314,10 @@ function makeFolder(folder: string, warnings: AnyText[]): void {
   }
 }
 
-/** Copies a value down from `mount` along `name` where a level has none yet. */
+/**
+ * Walks from `mount` down the path `name` and copies the parent's value of `file` into each level where it is
+ * empty.
+ */
 function inherit(mount: string, name: string, file: string, warnings: AnyText[]): void {
   let folder = mount;
   for (const part of name.split('/')) {
@@ -330,7 +349,10 @@ function removeGroup(folder: string): void {
   }
 }
 
-/** Moves what is left in a group to its parent's parent (version 2 allows no process in a group that has children). */
+/**
+ * Moves a cgroup's remaining processes to its grandparent. They cannot go to the parent, because cgroup v2
+ * allows no processes in a non-root cgroup that has children.
+ */
 function emptyGroup(folder: string): void {
   for (const child of readdirSync(folder, { withFileTypes: true })) {
     if (child.isDirectory()) removeGroup(join(folder, child.name));

@@ -1,5 +1,6 @@
 /**
- * Runs programs: argument arrays only, never a shell. Output is collected up to a limit, or passed on line by line.
+ * Runs programs with argument arrays, never through a shell. Output is collected up to a limit or streamed
+ * line by line.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
@@ -9,37 +10,43 @@ import { processStat } from './procfs.ts';
 
 export interface RunOptions {
   readonly input?: string;
-  /** What the program reads, as it comes. */
+  /** Data to stream to the program's stdin. */
   readonly inputFrom?: AsyncIterable<Buffer>;
-  /** An open file that the program reads as its standard input; it stays open here. */
+  /** File descriptor to use as stdin. The caller remains responsible for closing it. */
   readonly stdin?: number;
-  /** An open file that takes the program's standard output, which is not collected then; it stays open here. */
+  /**
+   * File descriptor to use as stdout, in which case stdout is not collected. The caller remains responsible
+   * for closing it.
+   */
   readonly stdout?: number;
-  /** Takes the program's standard output as it comes, instead of it being collected; the program waits for it. */
+  /** Receives stdout in chunks instead of collecting it. The returned promise applies backpressure. */
   readonly onData?: (bytes: Buffer) => Promise<void>;
-  /** Open files that the program has beside its standard ones, as 3 and on. */
+  /** Extra file descriptors to pass to the program, starting at fd 3. */
   readonly files?: readonly number[];
   readonly env?: NodeJS.ProcessEnv;
   readonly cwd?: string;
-  /** Milliseconds; the program is killed then and the call rejects. */
+  /** Timeout in ms, after which the program is killed and the call rejects. */
   readonly timeout?: number;
   readonly signal?: AbortSignal;
   /**
-   * An abort rejects when nothing of what the program started is left, not at once: for programs whose processes all
-   * end with them and whose files somebody wants to unmount.
+   * On abort, reject only after the program and all its descendants have exited, so that the caller can
+   * unmount their files. Requires a program whose descendants die with it.
    */
   readonly untilGone?: boolean;
-  /** Called for each line on stdout and stderr as it comes. */
+  /** Called for each line of stdout and stderr as it arrives. */
   readonly onLine?: (line: string, stream: 'stdout' | 'stderr') => void;
-  /** Exit codes that count as success; default only 0. */
+  /** Exit codes that count as success. Defaults to 0 only. */
   readonly okCodes?: readonly number[];
-  /** It ends what it has begun when this process is killed with its group, as that of a dead worker is. */
+  /**
+   * Run the program in its own process group, so that it can finish when this process's group is killed, as
+   * happens to a dead worker.
+   */
   readonly ownGroup?: boolean;
   readonly uid?: number;
   readonly gid?: number;
-  /** Instead of that of this process. */
+  /** Umask for the program. Defaults to the umask of this process. */
   readonly umask?: number;
-  /** Stops the program for as long as there is no room for what it writes. */
+  /** Pauses the program while there is no free space for its output. */
   readonly mustWait?: MustWait | undefined;
 }
 
@@ -49,7 +56,7 @@ export interface RunResult {
   readonly stderr: string;
 }
 
-/** A program ended with a code that is not a success, by a signal, or could not be started (code -1). */
+/** Thrown when a program exits with a failure code, is killed by a signal or cannot be started (code -1). */
 export class ExecError extends Error {
   readonly program: string;
   readonly code: number;
@@ -64,21 +71,25 @@ export class ExecError extends Error {
   }
 }
 
-/** Most of an output that is kept: what a person would read of it, not a data channel. */
+/** Maximum length of collected output per stream. Collected output is not meant for bulk data. */
 const keptOutput = 8 * 1024 * 1024;
 
-/** Milliseconds that a killed program has to end. */
+/** Time in ms to wait for a killed program to exit. */
 const deathTime = 2000;
 
-/** Longer lines are passed on cut: what a program says may be made by a stranger's file. */
+/**
+ * Maximum line length. Longer lines are truncated, because an untrusted input file may control a program's
+ * output.
+ */
 const longestLine = 64 * 1024;
 
-/** Runs `program` to its end. Rejects with ExecError. */
+/** Runs `program` to completion. Rejects with ExecError on failure. */
 export function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   return new Promise((resolve, reject) => {
     if (options.untilGone) options.signal?.throwIfAborted();
     let child: ChildProcess | undefined;
-    // Registered before Node.js registers its own: what this looks for is not to be found behind the child's end.
+    // Register before Node.js adds its own abort listener, because the program's children cannot be listed
+    // once it has been killed.
     const onAbort = () => endChildren(child?.pid);
     if (options.untilGone) options.signal?.addEventListener('abort', onAbort);
     const spawnOptions: SpawnOptions = {
@@ -100,7 +111,7 @@ export function run(program: string, args: readonly string[], options: RunOption
     child = withUmask(options.umask, () => spawn(program, args, spawnOptions));
     if (options.mustWait) holdProgram(child, options.mustWait);
     const output = { stdout: '', stderr: '' };
-    // Its exception is the caller's: the program ends, and the call rejects with it.
+    // If a caller's callback throws, kill the program and reject with that error.
     const onBadLine = (error: unknown) => {
       reject(error);
       child?.kill('SIGKILL');
@@ -115,7 +126,8 @@ export function run(program: string, args: readonly string[], options: RunOption
     child.stdin?.on('error', () => {});
     if (child.stdin && options.inputFrom) passIn(options.inputFrom, child.stdin).catch(onBadLine);
     else child.stdin?.end(options.input);
-    // A program that waits for a dead disk cannot even be killed; one that it has started may keep its output open.
+    // Do not rely on `close` after a timeout. A program blocked on a dead disk cannot be killed, and a
+    // descendant may keep the output pipes open.
     const { timeout } = options;
     const isStuck = () =>
       reject(
@@ -134,7 +146,7 @@ export function run(program: string, args: readonly string[], options: RunOption
       options.signal?.removeEventListener('abort', onAbort);
       if (failure) reject(failure);
       else if (code !== null && (options.okCodes ?? [0]).includes(code))
-        // The last bytes may still be on their way to whoever takes them.
+        // Wait until `onData` has consumed the remaining output.
         void Promise.resolve(passed).then(() => resolve({ code, ...output }));
       else
         reject(
@@ -150,8 +162,9 @@ export function run(program: string, args: readonly string[], options: RunOption
 }
 
 /**
- * A program that takes its children along asks the kernel for that in the children, a moment after it has made them:
- * bubblewrap killed in that moment would leave one that waits for ever. Stopped, it makes no more of them.
+ * Stops a process, so that it cannot fork again, and kills its children. A child requests its parent-death
+ * signal only shortly after the fork, so killing bubblewrap in that window would leave an orphan that waits
+ * forever.
  */
 function endChildren(pid: number | undefined): void {
   if (pid === undefined) return;
@@ -161,17 +174,18 @@ function endChildren(pid: number | undefined): void {
     const children = readTextIfPresent(`/proc/${pid}/task/${pid}/children`) ?? '';
     for (const one of children.split(' ').filter(Boolean)) process.kill(Number(one), 'SIGKILL');
   } catch {
-    // It ended in between.
+    // The process has already exited.
   }
 }
 
-/** Most milliseconds for that: one that waits for a dead disk cannot be stopped. */
+/** Maximum time in ms to wait for a process to stop. A process blocked on a dead disk never does. */
 const stopTime = 200;
 const nobodyWakes = new Int32Array(new SharedArrayBuffer(4));
 
 /**
- * A stop does not interrupt the making of a child, which takes milliseconds with namespaces of its own. The child would be there a moment after
- * the look at the children. Synchronous, since Node.js kills the program as soon as the caller returns.
+ * Waits until a process is stopped. SIGSTOP does not interrupt a fork in progress, which takes milliseconds
+ * with new namespaces, so listing the children right away could miss one. This is synchronous because Node.js
+ * kills the program as soon as the caller returns.
  */
 function untilStopped(pid: number): void {
   const end = performance.now() + stopTime;
@@ -179,7 +193,10 @@ function untilStopped(pid: number): void {
     Atomics.wait(nobodyWakes, 0, 0, 1);
 }
 
-/** Node.js has no such option: a program has the mask that this process has in the moment of its start. */
+/**
+ * Calls `start` with a temporary umask. spawn() has no umask option, but a child inherits the umask in effect
+ * when it is spawned.
+ */
 function withUmask<T>(umask: number | undefined, start: () => T): T {
   if (umask === undefined) return start();
   const before = process.umask(umask);
@@ -190,13 +207,17 @@ function withUmask<T>(umask: number | undefined, start: () => T): T {
   }
 }
 
-/** A program that wants no more ends by itself, and its end says why. */
+/**
+ * Streams `source` to stdin. Returns silently if the program closes stdin early, because its exit status
+ * reports the reason.
+ */
 async function passIn(source: AsyncIterable<Buffer>, stdin: Writable): Promise<void> {
   for await (const bytes of source) {
     if (stdin.destroyed) return;
     if (!stdin.write(bytes)) {
       await new Promise<void>((resolve) => {
-        // Both go with the first: a disk's worth of waits would leave as many listeners.
+        // Remove both listeners when either fires. Otherwise streaming a whole disk would leak one listener
+        // per wait.
         const goOn = () => {
           stdin.off('drain', goOn).off('close', goOn);
           resolve();

@@ -1,24 +1,33 @@
-/** What a process of Node.js holds in memory while it has nothing to do. */
+/** Reduces the memory footprint of idle Node.js processes. */
 
 /**
- * Once Node.js has read a program of some megabytes, glibc no longer gives freed memory back, which costs each process about 5 MB.
- * With this variable in its environment it does.
+ * After Node.js loads a script of several megabytes, glibc stops returning freed memory to the system, which
+ * costs about 5 MB per process. Setting this environment variable prevents that.
  */
 const name = 'MALLOC_TRIM_THRESHOLD_';
 
-/** For the environment of a process that runs for long. */
+/** Environment variables for long-running processes. */
 export const returnsMemory = { [name]: '131072' };
 
-/** For such a process itself: what it starts, guests above all, allocates as usual. */
+/**
+ * Removes the variable from this process's environment, so that child processes, especially guests, use the
+ * default allocator settings.
+ */
 export function keepMemorySettings(): void {
   delete process.env[name];
 }
 
-/** V8 lets garbage grow to three times this size (MB) before it looks at it; its own 16 are meant for programs that compute. */
+/**
+ * V8's young generation grows to three times the semi-space size (MB). The default of 16 is tuned for
+ * compute-heavy programs.
+ */
 export const daemonFlags = ['--max-semi-space-size=4', '--expose-gc'];
 export const workerFlags = ['--max-semi-space-size=2', '--expose-gc'];
 
-/** V8 would keep what the start has left for as long as nothing else happens. `isIdle`: whether there is time for it. */
+/**
+ * Runs a garbage collection one second after startup if `isIdle` returns true. V8 would otherwise retain
+ * startup garbage for as long as the process is idle.
+ */
 export function collectAfterStart(isIdle = () => true): void {
   setTimeout(() => {
     if (isIdle()) globalThis.gc?.();

@@ -9,7 +9,7 @@ const ofChild = async () => (await run('ionice', [])).stdout.trim().replace(/:.*
 
 test('threads that read files yield the disk, and programs only when they are meant', async () => {
   await readFile('/proc/self/stat');
-  // Another test may have a thread that ends meanwhile; those of the pool stay.
+  // A thread from another test may exit during the check. The pool threads are stable.
   const others = async () => {
     const ids = (await readdir('/proc/self/task')).filter((id) => id !== String(process.pid));
     return Promise.all(ids.map((id) => priorityOf(id).catch(() => 'idle')));

@@ -1,8 +1,11 @@
-/** Programs that yield the disk to others, by the priorities of ionice(1). */
+/** Lowers the I/O priority of processes with ionice(1). */
 import { readdir } from 'node:fs/promises';
 import { run } from './exec.ts';
 
-/** 0 (high) to 7 among the others; 8: only when the disk is idle. */
+/**
+ * Returns the ionice arguments for a priority. 0 (highest) to 7 select the best-effort class, and 8 selects
+ * the idle class.
+ */
 const classOf = (ionice: number): string[] => (ionice >= 8 ? ['-c', '3'] : ['-c', '2', '-n', String(ionice)]);
 const unset = ['-c', '0'];
 
@@ -12,8 +15,8 @@ export const politely = (ionice: number, command: readonly string[]): [string, s
 ];
 
 /**
- * This process reads and writes with this priority while `work` runs. `children`: so do the programs that it starts meanwhile. Guests
- * must not be among those, because they would keep it.
+ * Runs `work` with the given I/O priority for this process. If `children` is true, child processes started in
+ * the meantime inherit the priority. Do not start guests in that case, because they would keep it.
  */
 export async function withDiskPriority<T>(
   ionice: number,
@@ -28,10 +31,13 @@ export async function withDiskPriority<T>(
   }
 }
 
-/** The kernel knows threads alone. Files are read by those of the pool, programs are started by the first one. */
+/**
+ * I/O priority is per thread. File I/O runs on the thread pool, while child processes inherit from the main
+ * thread.
+ */
 async function setPriority(priority: readonly string[], withFirst: boolean): Promise<void> {
   const threads = await readdir('/proc/self/task');
   const meant = threads.filter((id) => withFirst || id !== String(process.pid));
-  // Without it, a backup is as good.
+  // Ignore failures, because a backup works just as well without the priority.
   await run('ionice', ['-t', ...priority, '-p', ...meant]).catch(() => {});
 }

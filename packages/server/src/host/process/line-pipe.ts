@@ -1,20 +1,23 @@
 /**
- * Lines of a program that writes each one by itself, taken in portions: read as they come, every line would wake this
- * process, and that takes longer than what the program does for a line.
+ * Reads a program's output lines in batches by polling a FIFO. For a program that writes each line
+ * separately, waking up for every line would cost more than the program's own work per line.
  */
 import { closeSync, constants, openSync, readSync, rmSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
 import { run } from './exec.ts';
 
 export interface LinePipeOptions {
-  /** A path at which nothing is yet; the pipe has it for a moment only. */
+  /** Path for the temporary FIFO. It must not exist. */
   readonly path: string;
-  /** Milliseconds between two looks. The program waits when it has written more than 64 KiB meanwhile. */
+  /** Polling interval in ms. The program blocks if it writes more than 64 KiB within one interval. */
   readonly every: number;
   readonly onLine: (line: string) => void;
 }
 
-/** Gives `work` an open file for the program to write to; all lines have been passed on when this resolves. */
+/**
+ * Calls `work` with a file descriptor for the program to write to. Resolves after all lines have been
+ * delivered.
+ */
 export async function withLinePipe<T>(
   { path, every, onLine }: LinePipeOptions,
   work: (file: number) => Promise<T>,
@@ -40,7 +43,10 @@ export async function withLinePipe<T>(
   }
 }
 
-/** Reads what is there and passes on its whole lines; a line longer than the pipe comes in pieces. */
+/**
+ * Returns a function that reads the available data and delivers complete lines. A line longer than the pipe
+ * buffer is delivered in pieces.
+ */
 function taker(file: number, onLine: (line: string) => void): () => void {
   const buffer = Buffer.alloc(64 * 1024);
   const decoder = new StringDecoder('utf8');
@@ -56,7 +62,7 @@ function taker(file: number, onLine: (line: string) => void): () => void {
   };
 }
 
-/** Bytes read; none when nothing is there. */
+/** Returns the number of bytes read, or 0 if no data is available. */
 function readPresent(file: number, buffer: Buffer): number {
   try {
     return readSync(file, buffer);

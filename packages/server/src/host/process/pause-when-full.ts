@@ -1,23 +1,23 @@
-/** Programs and jobs that write a lot, held back while there is no room for it. */
+/** Pauses programs and jobs that write large amounts of data while the target is low on free space. */
 import type { ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readTextIfPresent } from '../files.ts';
 
-/** Says whether a writer has to wait; asked every few seconds. */
+/** Returns true if the writer must pause. Polled every few seconds. */
 export type MustWait = () => Promise<boolean>;
 
 const lookEvery = 5000;
 
 /**
- * Calls `hold` when a writer has to wait, and again when it may continue, until the returned function is called: from then on
- * nothing is held.
+ * Polls `mustWait` and calls `setPaused` whenever the result changes. The returned function stops polling and
+ * resumes a paused writer.
  */
 export function holdWhile(mustWait: MustWait, hold: (isHeld: boolean) => void): () => void {
   let isHeld = false;
   let isOver = false;
   let timer: NodeJS.Timeout | undefined;
   const look = async () => {
-    // Without an answer it stays as it is.
+    // Keep the current state if the check fails.
     const wanted = await mustWait().catch(() => isHeld);
     if (isOver) return;
     if (wanted !== isHeld) hold(wanted);
@@ -32,7 +32,10 @@ export function holdWhile(mustWait: MustWait, hold: (isHeld: boolean) => void): 
   };
 }
 
-/** The same for a program with those that it has started. They can still be killed meanwhile. */
+/**
+ * Suspends a child process and its descendants while `mustWait` returns true. They can still be killed while
+ * suspended.
+ */
 export function holdProgram(child: ChildProcess, mustWait: MustWait): void {
   const end = holdWhile(mustWait, (isHeld) => {
     if (child.exitCode === null && child.signalCode === null)
@@ -41,20 +44,25 @@ export function holdProgram(child: ChildProcess, mustWait: MustWait): void {
   child.once('exit', end).once('error', end);
 }
 
-/** A sandbox, for one, is a program that waits for the one inside. Parents come first: stopped, they start no more. */
+/**
+ * Signals a process and all its descendants, because the real writer may run inside a wrapper such as a
+ * sandbox. Parents are signaled first so that they cannot fork new children.
+ */
 function signalAll(pid: number | undefined, signal: 'SIGSTOP' | 'SIGCONT'): void {
   if (pid === undefined) return;
   try {
     process.kill(pid, signal);
   } catch {
-    // It has ended in between.
+    // The process has already exited.
     return;
   }
   const children = readTextIfPresent(`/proc/${pid}/task/${pid}/children`) ?? '';
   for (const one of children.split(' ').filter(Boolean)) signalAll(Number(one), signal);
 }
 
-/** The same for a stream, where the program that takes it must not be stopped. */
+/**
+ * Pauses a stream while `mustWait` returns true. Use this when the consuming program must not be suspended.
+ */
 export async function* heldInput<T>(
   input: AsyncIterable<T>,
   mustWait: MustWait,

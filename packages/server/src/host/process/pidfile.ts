@@ -1,6 +1,6 @@
 /**
- * Pid files that name a process for ever: `<pid> <start time in ticks>\n`. A pid alone is used again by the kernel;
- * with its start time it is not. The first word alone is what other tools read.
+ * PID files that identify a process unambiguously. Each contains the line `<pid> <start time in ticks>`, and
+ * the start time guards against PID reuse. Other tools read only the first field.
  */
 import { linkSync, readdirSync, renameSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -9,11 +9,14 @@ import { isAlive, processStat } from './procfs.ts';
 
 export interface ProcessId {
   readonly pid: number;
-  /** Ticks after boot, see procfs.ts. */
+  /** Start time in clock ticks since boot. See procfs.ts. */
   readonly startTime: number;
 }
 
-/** The living process that a pid file names; undefined when there is no file or that process ended. */
+/**
+ * Returns the process that a PID file identifies, or undefined if the file is missing or the process has
+ * exited.
+ */
 export function readPidFile(path: string): ProcessId | undefined {
   const match = /^(\d+) (\d+)\n?$/.exec(readTextIfPresent(path) ?? '');
   if (!match) return undefined;
@@ -22,15 +25,16 @@ export function readPidFile(path: string): ProcessId | undefined {
 }
 
 /**
- * Takes the pid file for a process (this one by default), as a lock: exactly one of several callers at the same moment
- * gets it. Returns undefined then, or the living process that has it. A file left by an ended process is replaced.
+ * Acquires the PID file as a lock for a process (this one by default). Exactly one of several concurrent
+ * callers succeeds. Returns undefined on success, or the live process that holds the file. A stale file is
+ * replaced.
  */
 export function claimPidFile(path: string, pid: number = process.pid): ProcessId | undefined {
   const temporary = writeTemporary(path, pid);
   try {
     for (;;) {
       try {
-        // A link is made complete or not at all, and fails when the name is taken.
+        // link() is atomic and fails if the name already exists.
         linkSync(temporary, path);
         return undefined;
       } catch (error) {
@@ -44,21 +48,21 @@ export function claimPidFile(path: string, pid: number = process.pid): ProcessId
   }
 }
 
-/** Gives a pid file that the caller has to another process, without a moment in which nobody has it. */
+/** Atomically transfers a PID file that the caller holds to another process. */
 export function passPidFile(path: string, toPid: number): void {
   const temporary = writeTemporary(path, toPid);
   renameSync(temporary, path);
 }
 
-/** Removes a pid file, but only when it names the given process or an ended one. */
+/** Removes a PID file if it belongs to the given process or is stale. */
 export function releasePidFile(path: string, pid: number = process.pid): void {
   const holder = readPidFile(path);
   if (!holder || holder.pid === pid) removeStale(path);
 }
 
 /**
- * Removes a pid file whatever it names, and what a writer that was killed left beside it. Only for who knows that
- * nobody else writes it now.
+ * Removes a PID file unconditionally, along with temporary files left by killed writers. The caller must
+ * ensure that there are no concurrent writers.
  */
 export function removePidFile(path: string): void {
   const beside = `${basename(path)}.`;
@@ -69,7 +73,7 @@ export function removePidFile(path: string): void {
   removeStale(path);
 }
 
-/** Writes the content beside the pid file; returns the path. */
+/** Writes the content to a temporary file next to the PID file and returns its path. */
 function writeTemporary(path: string, pid: number): string {
   const startTime = processStat(pid)?.startTime;
   if (startTime === undefined) throw new Error(`there is no process ${pid}`);
@@ -79,8 +83,8 @@ function writeTemporary(path: string, pid: number): string {
 }
 
 /**
- * Takes a pid file of an ended process away. Another caller may have replaced it since it was read, so it is moved
- * first, read again, and put back when its process lives: that one is returned.
+ * Removes a stale PID file. Another caller may have replaced it since it was read, so the file is renamed and
+ * then checked again. If its process is alive, the file is restored and that process is returned.
  */
 function setStaleAside(path: string): ProcessId | undefined {
   const aside = `${path}.${process.pid}.old`;

@@ -46,7 +46,7 @@ test('this process', () => {
 });
 
 test('an ended process that nobody has reaped is dead', async () => {
-  // The shell becomes a program that never waits for its child, before that child ends.
+  // The shell execs a program that never reaps the background child, so the child becomes a zombie.
   const shell = spawn('sh', ['-c', 'sleep 0.5 & echo $!; exec sleep 30'], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });

@@ -1,20 +1,23 @@
 /**
- * Facts about processes and the host from /proc. All reads are synchronous: the kernel answers from memory in
- * microseconds. Layouts: proc(5).
+ * Reads process and host information from /proc (see proc(5)). Reads are synchronous because the kernel
+ * serves them from memory in microseconds.
  */
 import { readFileSync } from 'node:fs';
 import { readTextIfPresent } from '../files.ts';
 
-/** Clock ticks a second in /proc/<pid>/stat (USER_HZ): 100 on every Linux architecture that Node.js supports. */
+/**
+ * Clock ticks per second in /proc/<pid>/stat (USER_HZ). It is 100 on every Linux architecture that Node.js
+ * supports.
+ */
 export const ticksPerSecond = 100;
 
-/** x86_64 has pages of 4 KiB; the one use is the resident size of a process. */
+/** Page size on x86_64, used to convert page counts to bytes. */
 const pageSize = 4096;
 
 export interface ProcessStat {
-  /** R running, S sleeping, D waiting for a device, Z ended but not reaped, X dead, T stopped. */
+  /** Process state: R running, S sleeping, D uninterruptible sleep, Z zombie, X dead, T stopped. */
   readonly state: string;
-  /** Ticks after boot at which the process started: with the pid it names a process for ever. */
+  /** Start time in clock ticks since boot. Together with the PID, it uniquely identifies a process. */
   readonly startTime: number;
   /** CPU time in user and kernel mode, in ticks. */
   readonly utime: number;
@@ -22,17 +25,20 @@ export interface ProcessStat {
   /** Resident memory in bytes. */
   readonly rss: number;
   readonly parent: number;
-  /** Number of its process group: the pid of the group's first process. */
+  /** Process group ID, which is the PID of the group leader. */
   readonly group: number;
 }
 
-/** What /proc/<pid>/stat says; undefined when there is no such process. */
+/** Reads /proc/<pid>/stat. Returns undefined if the process does not exist. */
 export function processStat(pid: number): ProcessStat | undefined {
   const text = readProc(`/proc/${pid}/stat`);
   return text === undefined ? undefined : parseProcessStat(text);
 }
 
-/** Parses a line of /proc/<pid>/stat. The program's name may hold blanks and brackets, so fields count from its last `)`. */
+/**
+ * Parses a line of /proc/<pid>/stat. The process name may contain spaces and parentheses, so fields are
+ * counted from the last `)`.
+ */
 export function parseProcessStat(text: string): ProcessStat {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   // fields[0] is field 3 of proc(5).
@@ -49,8 +55,8 @@ export function parseProcessStat(text: string): ProcessStat {
 }
 
 /**
- * Does this very process run? One that ended and waits to be reaped (Z) is dead: on some machines PID 1 reaps late.
- * Without `startTime` any process of that pid counts.
+ * Returns true if the process is running. A zombie counts as dead, because PID 1 is slow to reap on some
+ * machines. If `startTime` is omitted, any process with that PID matches.
  */
 export function isAlive(pid: number, startTime?: number): boolean {
   const stat = processStat(pid);
@@ -58,20 +64,20 @@ export function isAlive(pid: number, startTime?: number): boolean {
   return startTime === undefined || stat.startTime === startTime;
 }
 
-/** The command line of a process; empty when it is gone or a kernel thread. */
+/** Returns a process's command line, which is empty for a kernel thread or an exited process. */
 export function commandLine(pid: number): string[] {
   const text = readProc(`/proc/${pid}/cmdline`);
   return text ? text.replace(/\0$/, '').split('\0') : [];
 }
 
 export interface MemoryInfo {
-  /** All in bytes. `available` is what programs can still take without swapping. */
+  /** All sizes are in bytes. `available` is the memory that can be allocated without swapping. */
   readonly total: number;
   readonly free: number;
   readonly available: number;
   readonly swapTotal: number;
   readonly swapFree: number;
-  /** Shared by same-page merging (KSM); 0 where the kernel has none. */
+  /** Memory shared through kernel same-page merging (KSM), or 0 if the kernel lacks it. */
   readonly ksmShared: number;
 }
 
@@ -93,20 +99,20 @@ export function memoryInfo(): MemoryInfo {
   };
 }
 
-/** Load averages over 1, 5 and 15 minutes. */
+/** Returns the 1, 5 and 15 minute load averages. */
 export function loadAverage(): readonly [number, number, number] {
   const [one, five, fifteen] = readFileSync('/proc/loadavg', 'utf8').split(' ').map(Number);
   return [one ?? 0, five ?? 0, fifteen ?? 0];
 }
 
-/** Seconds since boot. */
+/** Returns the seconds since boot. */
 export function uptime(): number {
   return Number(readFileSync('/proc/uptime', 'utf8').split(' ')[0]);
 }
 
 export interface CpuInfo {
   readonly model: string;
-  /** Logical CPUs; cores of all sockets; sockets. */
+  /** Number of logical CPUs. `cores` is the total across all sockets. */
   readonly cpus: number;
   readonly cores: number;
   readonly sockets: number;
@@ -120,7 +126,10 @@ export function cpuInfo(): CpuInfo {
   return parseCpuInfo(readFileSync('/proc/cpuinfo', 'utf8'));
 }
 
-/** Parses /proc/cpuinfo of x86. Virtual machines may leave out the ids; then each CPU counts as a core of one socket. */
+/**
+ * Parses /proc/cpuinfo on x86. VMs may omit the socket and core IDs, in which case each CPU counts as one
+ * core of a single socket.
+ */
 export function parseCpuInfo(text: string): CpuInfo {
   const blocks = text
     .split(/\n\n+/)
@@ -154,26 +163,30 @@ function splitField(line: string): [string, string] {
 export interface CpuTimes {
   readonly total: number;
   readonly idle: number;
-  /** Waiting for disks (part of what `idle` leaves out). */
+  /** Time spent waiting for I/O. Not included in `idle`. */
   readonly ioWait: number;
 }
 
-/** Two readings a while apart give the load: 1 - Δidle / Δtotal. */
+/** Returns the cumulative CPU times. Utilization between two samples is 1 - Δidle / Δtotal. */
 export function cpuTimes(): CpuTimes {
   const line = readFileSync('/proc/stat', 'utf8').split('\n', 1)[0] ?? '';
-  // user nice system idle iowait irq softirq steal; guest times are contained in user and nice.
+  // The fields are user, nice, system, idle, iowait, irq, softirq and steal. Guest times are already included
+  // in user and nice.
   const values = line.split(/\s+/).slice(1, 9).map(Number);
   const total = values.reduce((sum, value) => sum + value, 0);
   return { total, idle: values[3] ?? 0, ioWait: values[4] ?? 0 };
 }
 
-/** Traffic of a network interface in bytes since it was made. For a guest's tap, `received` is what the guest sent. */
+/**
+ * Byte counters of a network interface since its creation. For a guest's tap device, `received` counts the
+ * bytes that the guest sent.
+ */
 export interface Traffic {
   readonly received: number;
   readonly sent: number;
 }
 
-/** Traffic of all interfaces by name, in one read. */
+/** Returns the traffic counters of all interfaces by name. */
 export function networkTraffic(): Map<string, Traffic> {
   const traffic = new Map<string, Traffic>();
   for (const line of readFileSync('/proc/net/dev', 'utf8').split('\n').slice(2)) {
@@ -184,7 +197,9 @@ export function networkTraffic(): Map<string, Traffic> {
   return traffic;
 }
 
-/** Bytes that a process read from and wrote to block devices; undefined when it is gone. */
+/**
+ * Returns the bytes that a process has read from and written to block devices, or undefined if it has exited.
+ */
 export function processIo(pid: number): { read: number; written: number } | undefined {
   const text = readProc(`/proc/${pid}/io`);
   if (text === undefined) return undefined;
@@ -192,7 +207,10 @@ export function processIo(pid: number): { read: number; written: number } | unde
   return { read: value('read_bytes'), written: value('write_bytes') };
 }
 
-/** A file of a process that may end at any moment: ENOENT before the open, ESRCH after it. */
+/**
+ * Reads a /proc file, or returns undefined if the process has exited (ENOENT before the open, ESRCH after
+ * it).
+ */
 function readProc(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');
@@ -201,7 +219,7 @@ function readProc(path: string): string | undefined {
   }
 }
 
-/** Seconds since the process started. */
+/** Returns the seconds since the process started. */
 export function uptimeOf(process: { readonly startTime: number }, hostUptime: number): number {
   return Math.max(0, Math.floor(hostUptime - process.startTime / ticksPerSecond));
 }

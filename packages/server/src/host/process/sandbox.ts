@@ -1,31 +1,36 @@
 /**
- * Programs that read what strangers bring along run in a sandbox of bubblewrap: an empty file system with /usr and the
- * files that they are given, no network unless they are for that, no capabilities, no other processes. Nobody in there can write anything but what
- * `write` names.
+ * Runs programs that process untrusted input in a bubblewrap sandbox. The sandbox contains only /usr and the
+ * given files. It has no capabilities, no view of other processes and, unless requested, no network. Only the
+ * paths in `write` are writable.
  */
 import { access, stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
 export interface Sandbox {
-  /** Files or folders that the program reads: where they appear inside, and what they are outside. */
+  /** Read-only bind mounts of files or directories, as a map from sandbox path to host path. */
   readonly read: Readonly<Record<string, string>>;
-  /** Files or folders that it may read where they are, if they are there. */
+  /** Paths to bind read-only at the same location, if they exist. */
   readonly tryRead?: readonly string[];
-  /** It has the node's network; default: none. */
+  /** Share the node's network. Defaults to false. */
   readonly network?: boolean;
-  /** Folders that it may write to, the same way. */
+  /** Writable bind mounts of directories, as a map from sandbox path to host path. */
   readonly write?: Readonly<Record<string, string>>;
-  /** Bytes of address space; absent for programs that reserve far more than they use (Node.js). */
+  /**
+   * Address space limit in bytes. Omit it for programs that reserve far more than they use, such as Node.js.
+   */
   readonly memory?: number;
-  /** Seconds of processor time. */
+  /** CPU time limit in seconds. */
   readonly cpu?: number;
 }
 
 const prlimit = '/usr/bin/prlimit';
 const bubblewrap = '/usr/bin/bwrap';
 
-/** The command that runs `program` (a path inside the sandbox) as described. Rejects when bubblewrap is missing. */
+/**
+ * Returns the command that runs `program` in the sandbox. `program` is a path inside the sandbox. Rejects if
+ * bubblewrap is not installed.
+ */
 export async function sandboxed(
   sandbox: Sandbox,
   program: string,
@@ -47,7 +52,10 @@ export async function sandboxed(
   };
 }
 
-/** Without capabilities even root only reads what is its own or open to all. */
+/**
+ * Throws if the sandbox cannot read `path`. Without capabilities, even root can read only its own and
+ * world-readable files.
+ */
 async function demandReadable(path: string): Promise<void> {
   const { uid, mode } = await stat(path);
   if (uid === process.getuid?.() || (mode & 0o004) !== 0) return;

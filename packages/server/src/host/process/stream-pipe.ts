@@ -1,11 +1,11 @@
-/** Gives a program a stream of this process as an open file. */
+/** Feeds a stream to a program through a FIFO file descriptor. */
 import { closeSync, constants, openSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { run } from './exec.ts';
 
 /**
- * `path`: one at which nothing is yet; the pipe has it for a moment only. `work` gets the open file and ends when the program
- * does; an error of the stream is the result then.
+ * Creates a temporary FIFO at `path`, which must not exist, and calls `work` with its read end. `work` must
+ * settle when the program exits. An error from `content` takes precedence over the outcome of `work`.
  */
 export async function withStreamPipe<T>(
   path: string,
@@ -13,7 +13,7 @@ export async function withStreamPipe<T>(
   work: (file: number) => Promise<T>,
 ): Promise<T> {
   await run('mkfifo', ['-m', '600', path]);
-  // Opened for both, it waits for nobody.
+  // Opening read-write does not block, and keeps the next two opens from blocking.
   const both = openSync(path, constants.O_RDWR);
   const from = openSync(path, constants.O_RDONLY);
   const to = await open(path, 'w');
@@ -36,7 +36,7 @@ export async function withStreamPipe<T>(
     closeSync(from);
     isOpen = false;
     await fed;
-    // A program need not read what is behind the end of its archive.
+    // Ignore EPIPE, because a program may stop reading at the end of its archive.
     if (problem !== undefined && !isClosedPipe(problem)) throw problem;
     return result;
   } catch (error) {

@@ -1,11 +1,12 @@
-/** Ending processes that are not our children. */
+/** Signals and waits for processes that are not children of this one. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessId } from './pidfile.ts';
 import { isAlive } from './procfs.ts';
 
 /**
- * Waits until the process has ended; false after `timeout` ms. Node.js has no pidfd, so this reads /proc (state Z
- * counts as ended) in growing steps; callers that can wait for the end of a QMP connection do that first.
+ * Waits for a process to exit, or returns false after `timeout` ms. Node.js has no pidfd support, so this
+ * polls /proc with backoff. A zombie counts as exited. Callers that have a QMP connection should first wait
+ * for it to close.
  */
 export async function waitForExit(
   target: ProcessId,
@@ -13,7 +14,7 @@ export async function waitForExit(
   signal?: AbortSignal,
 ): Promise<boolean> {
   const deadline = Date.now() + timeout;
-  // Short at first: most ends take a few milliseconds.
+  // Start with a short interval, because most processes exit within a few milliseconds.
   for (let pause = 2; isAlive(target.pid, target.startTime); pause = Math.min(pause * 1.2, 200)) {
     if (Date.now() >= deadline) return false;
     await sleep(Math.min(pause, Math.max(1, deadline - Date.now())), undefined, signal ? { signal } : {});
@@ -21,12 +22,12 @@ export async function waitForExit(
   return true;
 }
 
-/** No error when the process has ended, even if another one has got its number. */
+/** Sends a signal to a process. Does nothing if it has exited, even if its PID has been reused. */
 export function signalProcess(target: ProcessId, signal: NodeJS.Signals): void {
   if (!isAlive(target.pid, target.startTime)) return;
   try {
     process.kill(target.pid, signal);
   } catch {
-    // It ended in between.
+    // The process exited after the check.
   }
 }

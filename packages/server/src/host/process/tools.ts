@@ -1,4 +1,4 @@
-/** Programs that only some nodes need, for storages and disks: a missing one is named with its Debian package. */
+/** Runs optional storage and disk tools. If a tool is missing, the error names its Debian package. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, type RunOptions, type RunResult, run } from './exec.ts';
@@ -21,7 +21,7 @@ const packages = {
 
 export type Tool = (typeof packages)[keyof typeof packages][number];
 
-/** Like `run`; rejects with 'state' when the program is not installed. */
+/** Like `run`, but rejects with 'state' if the program is not installed. */
 export async function runTool(
   tool: Tool,
   args: readonly string[],

@@ -1,6 +1,7 @@
 /**
- * User namespaces with id ranges of our choice, for programs that shall be root of a container and of nothing else. The
- * daemon is root, so it writes the maps itself: /etc/subuid has no say in it.
+ * Creates user namespaces with custom ID maps, for programs that must run as a container's root user without
+ * any privileges on the host. The daemon runs as root and writes the maps directly, so /etc/subuid does not
+ * apply.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,20 +9,23 @@ import { closeSync, openSync, writeFileSync } from 'node:fs';
 
 export type IdKind = 'user' | 'group';
 
-/** One line of lxc.idmap: `count` ids from `container` on are `host` and on outside. */
+/** One lxc.idmap entry. Maps `count` IDs starting at `container` to the host IDs starting at `host`. */
 export interface IdRange {
   readonly container: number;
   readonly host: number;
   readonly count: number;
-  /** Absent: for users and groups alike. */
+  /** If absent, the range applies to both users and groups. */
   readonly kind?: IdKind;
 }
 
-/** The ranges that hold for users, or for groups. */
+/** Returns the ranges that apply to the given kind of ID. */
 export const rangesOf = (ids: readonly IdRange[], kind: IdKind): IdRange[] =>
   ids.filter((range) => range.kind === undefined || range.kind === kind);
 
-/** The id outside of a container's `id`; without ranges they are the same. Undefined for one that is not mapped. */
+/**
+ * Maps a container ID to its host ID. An empty `ids` is the identity mapping. Returns undefined for an
+ * unmapped ID.
+ */
 export function hostId(ids: readonly IdRange[], id: number, kind: IdKind): number | undefined {
   if (ids.length === 0) return id;
   const range = rangesOf(ids, kind).find(({ container, count }) => id >= container && id < container + count);
@@ -33,13 +37,16 @@ export interface Owner {
   readonly gid: number;
 }
 
-/** User and group outside of the container's root; undefined when the ranges leave one of them out. */
+/** Returns the host UID and GID of the container's root user, or undefined if either is unmapped. */
 export function rootOwner(ids: readonly IdRange[]): Owner | undefined {
   const [uid, gid] = [hostId(ids, 0, 'user'), hostId(ids, 0, 'group')];
   return uid === undefined || gid === undefined ? undefined : { uid, gid };
 }
 
-/** Gives `work` an open user namespace (a file number), which it may hand on to `nsenter`; closes it in the end. */
+/**
+ * Calls `work` with the file descriptor of a new user namespace, which can be passed to `nsenter`. Closes the
+ * descriptor afterwards.
+ */
 export async function withUserNamespace<T>(
   ids: readonly IdRange[],
   work: (namespace: number) => Promise<T>,
@@ -53,8 +60,8 @@ export async function withUserNamespace<T>(
 }
 
 /**
- * A namespace exists as long as a process or an open file holds it: `cat` does until we have the file. What it sends
- * back says that `unshare` has done its work.
+ * Creates a user namespace and returns its file descriptor. A `cat` process keeps the namespace alive until
+ * the descriptor is open. When `cat` echoes its input, `unshare` is known to have created the namespace.
  */
 async function openUserNamespace(ids: readonly IdRange[]): Promise<number> {
   const holder = spawn('/usr/bin/unshare', ['--user', '/usr/bin/cat'], { stdio: ['pipe', 'pipe', 'pipe'] });

@@ -1,23 +1,24 @@
 /**
- * System users. Guests and the gateway run under their own, so that a break out of either meets an ordinary user.
- * Looked up in /etc/passwd and /etc/group directly: they are local users by purpose, never from a directory service.
+ * Manages the system users. Guests and the gateway each run as a dedicated user, so that an attacker who
+ * escapes either is unprivileged. These users are deliberately local, so lookups read /etc/passwd and
+ * /etc/group instead of a directory service.
  */
 import { readFileSync } from 'node:fs';
 import type { Owner } from '../files.ts';
 import { run } from './exec.ts';
 
-/** The gateway's user. */
+/** User that the gateway runs as. */
 export const gatewayUser = 'ryokan';
-/** The user of QEMU processes, in the group `kvm` where there is one. */
+/** User that QEMU runs as. It is a member of the `kvm` group if that group exists. */
 export const guestUser = 'ryokan-qemu';
 
-/** uid and primary gid of a local user; undefined when there is none of that name. */
+/** Returns the UID and primary GID of a local user, or undefined if the user does not exist. */
 export function findUser(name: string): Owner | undefined {
   const fields = findEntry('/etc/passwd', name);
   return fields ? { uid: Number(fields[2]), gid: Number(fields[3]) } : undefined;
 }
 
-/** Like findUser, for users that `./ryokan up` makes. */
+/** Like `findUser`, but throws if the user is missing. For users that `./ryokan up` creates. */
 export function requireUser(name: string): Owner {
   const user = findUser(name);
   if (!user) throw new Error(`the system user '${name}' is missing; './ryokan up' makes it`);
@@ -36,7 +37,10 @@ export function findGroup(name: string): Group | undefined {
     : undefined;
 }
 
-/** Makes the two system users and lets guests use /dev/kvm. Returns what it did, a line each; nothing on a second call. */
+/**
+ * Creates both system users and grants guests access to /dev/kvm. Idempotent. Returns one line for each
+ * change made.
+ */
 export async function ensureSystemUsers(): Promise<string[]> {
   const done: string[] = [];
   for (const name of [gatewayUser, guestUser]) {

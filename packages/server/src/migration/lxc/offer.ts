@@ -1,16 +1,16 @@
-/** What the two nodes of a container's migration tell each other. */
+/** Messages exchanged by the two nodes of a container migration. */
 import type { MovingTree } from './plan.ts';
 
-/** From the node that has the container. */
+/** Sent by the source node. */
 export interface ContainerOffer {
   readonly source: string;
-  /** Digest of the locked configuration: the new node waits until it has that. */
+  /** Digest of the locked config. The target node waits until it sees this version. */
   readonly digest: string;
   readonly volumes: readonly MovingTree[];
-  /** The container runs, and shall do so again. */
+  /** True if the container is running and must be restarted on the target. */
   readonly restart: boolean;
-  /** CIDR of the network to use. */
+  /** CIDR of the migration network. */
   readonly network?: string;
-  /** A replication job whose copy the new node has, up to date by then. */
+  /** ID of a replication job to the target node. The replica is brought up to date before the handover. */
   readonly replication?: string;
 }

@@ -1,4 +1,6 @@
-/** What a migration of a container takes along, and what keeps it from moving. */
+/**
+ * Determines which volumes a container migration must copy, and checks that the container can be migrated.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { parseVolumeId, parseVolumeName, withoutBase } from '@ryokan/api/schema/volume-id.ts';
@@ -16,32 +18,41 @@ import { demandStorages, isOnNode } from '../../transfer/local-volumes.ts';
 export interface ContainerMigrationRequest {
   readonly vmid: number;
   readonly target: string;
-  /** A running container may be shut down, and is started on the new node. */
+  /** Allow shutting down a running container and restarting it on the target node. */
   readonly restart: boolean;
   readonly online: boolean;
-  /** Where volumes of a storage go; `*`: all others. Without an entry: to the storage of the same name. */
+  /**
+   * Maps source storages to target storages. `*` matches all others. Without an entry, the target storage has
+   * the same name.
+   */
   readonly storages: ReadonlyMap<string, string>;
-  /** Volumes of which the new node has a copy by replication, with their snapshots; without the bases of linked clones. */
+  /**
+   * Volumes that are replicated to the target node, including their snapshots. The IDs omit the base volume
+   * of a linked clone.
+   */
   readonly replicas?: readonly string[];
 }
 
-/** A volume that comes along. */
+/** A volume that is copied to the target node. */
 export interface MovingTree {
   readonly key: string;
   readonly volid: string;
   readonly format: VolumeFormat;
-  /** Bytes; 0 for a folder without a limit. */
+  /** Size in bytes, or 0 for a directory without a size limit. */
   readonly size: number;
-  /** Bytes that an image needs which is to hold it. */
+  /** Size in bytes that an image needs to hold the volume's contents. */
   readonly room: number;
-  /** Storage of the new node. */
+  /** Storage on the target node. */
   readonly storage: string;
 }
 
 export interface ContainerMigrationPlan {
   readonly running: boolean;
   readonly volumes: readonly MovingTree[];
-  /** Volumes that the new node has already, under the same names but for the bases of linked clones. */
+  /**
+   * Volumes that the target node already has. Their names there are the same, except that they omit the base
+   * volume of a linked clone.
+   */
   readonly replicas: readonly string[];
 }
 
@@ -50,7 +61,7 @@ interface UsedVolume {
   readonly volid: string;
 }
 
-/** Throws what forbids the migration. */
+/** Returns the migration plan. Throws if the container cannot be migrated. */
 export async function planContainerMigration(
   services: GuestServices,
   request: ContainerMigrationRequest,
@@ -93,7 +104,7 @@ function demandRestart(isOnline: boolean): never {
   );
 }
 
-/** Directories and devices of the node that are not the same on all nodes. */
+/** Returns the host directories and devices that are not marked as shared. */
 export function boundMounts(file: GuestConfigFile): { key: string; kind: 'bind' | 'device' }[] {
   return lxcVolumeKeys.flatMap((key) => {
     const text = file.properties[key];
@@ -104,7 +115,7 @@ export function boundMounts(file: GuestConfigFile): { key: string; kind: 'bind' 
   });
 }
 
-/** Storages of all nodes that the container needs and `target` does not have. */
+/** Returns the shared storages that the container uses and that are not available on `target`. */
 export function missingStoragesOf(
   services: Pick<GuestServices, 'storage'>,
   file: GuestConfigFile,
@@ -115,7 +126,7 @@ export function missingStoragesOf(
   return [...names].filter((name) => !isOnNode(services, name, target));
 }
 
-/** Volumes that only this node has. */
+/** Returns the container's volumes that are on local storage. */
 export const localTrees = (services: Pick<GuestServices, 'storage'>, file: GuestConfigFile): UsedVolume[] =>
   usedVolumes(file).filter(({ volid }) => !isOnShared(services, volid));
 
@@ -134,7 +145,10 @@ export function usedVolumes(file: GuestConfigFile): UsedVolume[] {
   return [...found.values()];
 }
 
-/** `isReplica`: the new node has its snapshots, too. */
+/**
+ * Throws if a local volume cannot be migrated. `isReplica` means that the target node also has the volume's
+ * snapshots.
+ */
 function demandMovable(file: GuestConfigFile, { volid }: UsedVolume, isReplica: boolean): void {
   if (!isReplica && lxcKind.inSnapshot(file, volid))
     throw refuse(
@@ -155,7 +169,7 @@ async function placeOf(
   services: GuestServices,
   { target, storages }: ContainerMigrationRequest,
   { key, volid }: UsedVolume,
-  /** Snapshots name it, too. */
+  /** True if a snapshot references the volume. */
   inSnapshot: boolean,
 ): Promise<MovingTree> {
   const from = parseVolumeId(volid).storage;

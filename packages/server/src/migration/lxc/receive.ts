@@ -1,4 +1,6 @@
-/** The new node's part in a container's migration: its volumes, the moment at which it is this node's, and its start. */
+/**
+ * Target side of a container migration: receives the volumes, takes ownership of the container and starts it.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -30,14 +32,17 @@ import { endArrivalUndo, finishContainerUndo } from '../undo-names.ts';
 import type { ContainerOffer } from './offer.ts';
 import type { MovingTree } from './plan.ts';
 
-/** How often it is checked whether all has been sent (ms): the container is down meanwhile. */
+/**
+ * Interval between checks for the end of the transfer. It is short because the container is down during this
+ * time.
+ */
 const lookEvery = 20;
 
 interface PlacedTree extends MovingTree {
-  /** Volume id on this node. */
+  /** Volume ID on this node. */
   readonly placed: string;
   readonly placedFormat: VolumeFormat;
-  /** Bytes; 0 for a folder without a limit. */
+  /** Size in bytes, or 0 for a directory without a size limit. */
   readonly placedSize: number;
 }
 
@@ -72,10 +77,10 @@ export async function receiveContainer(
     try {
       if (restart) await startHere(services, offer, origin, trees, task);
       else if (replication !== undefined) await forgetReplica(services.paths, replication);
-      // Volumes that went to another storage.
+      // Remove the replicas of volumes that were migrated to a different storage.
       await removeUnnamed(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
     } catch (error) {
-      // The container is the other node's again, and what this one has is its copy as before.
+      // The source node owns the container again, so the local volumes become its replica again.
       if (replication !== undefined && replica) await writeReplica(services.paths, replication, replica);
       throw error;
     }
@@ -110,7 +115,7 @@ async function placeTrees(
     };
     const onPlaced = (made: string) => task.undo(settleCopyUndo, { vmid, volid: made });
     const made = await makeTarget(services, plan, vmid, task, onPlaced);
-    // Owner and mode of its root folder come with the files.
+    // The root directory gets its owner and mode from the transferred files.
     if (placedFormat === 'raw') await makeTree(await services.storage.path(made.volid), 'raw', []);
     placed.push({ ...volume, placed: made.volid, placedFormat, placedSize: made.size });
   }
@@ -124,7 +129,10 @@ const withPlaced = (file: GuestConfigFile, trees: readonly PlacedTree[]): GuestC
     file,
   );
 
-/** Takes in what the other node sends, as often as it sends it; resolves when that has sent all, and it is on disk. */
+/**
+ * Receives any number of sync passes from the source node. Resolves once the source reports completion and
+ * the data is on disk.
+ */
 async function receiveTrees(
   services: GuestServices,
   vmid: number,
@@ -160,7 +168,10 @@ async function receiveTrees(
   }
 }
 
-/** The container is this node's, and locked until it runs: so the other node can have it back when it does not start here. */
+/**
+ * Starts the container after the takeover. It stays locked until it is running, so that it can be handed back
+ * to the source node if the start fails.
+ */
 async function startHere(
   services: GuestServices,
   { source }: ContainerOffer,

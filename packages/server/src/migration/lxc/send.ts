@@ -1,6 +1,6 @@
 /**
- * The old node's part in a container's migration. Its files are copied while it runs; then it shuts down, what has changed meanwhile follows, and
- * the new node starts it.
+ * Source side of a container migration. Copies the files while the container is running, shuts it down and
+ * sends the remaining changes. The target node then starts it.
  */
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
@@ -36,16 +36,22 @@ import {
 } from './plan.ts';
 
 export interface ContainerMigrationOptions extends ContainerMigrationRequest {
-  /** Seconds that the container gets to shut down; then it is stopped. */
+  /** Shutdown timeout in seconds, after which the container is killed. */
   readonly timeout: number;
   readonly network?: string | undefined;
-  /** Bytes a second; undefined for no limit. */
+  /** Rate limit in bytes per second, or undefined if unlimited. */
   readonly rateLimit?: number | undefined;
-  /** A replication job to the new node, and how its copy is brought up to date. The container's lock is held meanwhile. */
+  /**
+   * Replication job to the target node, and a function that updates the replica. `update` is called with the
+   * container's lock held.
+   */
   readonly replication?: { readonly job: ReplicationJob; update(): Promise<void> } | undefined;
 }
 
-/** A copy of the running container's files that took longer (ms) is followed by another one: the interruption gets shorter by that. */
+/**
+ * If a sync pass of the running container takes longer than this, another pass follows to reduce the
+ * downtime.
+ */
 const longCopy = 10_000;
 const mostCopies = 4;
 
@@ -120,7 +126,10 @@ interface Sending {
   readonly task: TaskContext;
 }
 
-/** From where the container itself has its volumes: unused ones, and those of changes that wait, follow when it is down. */
+/**
+ * Syncs the volumes from the running container's mounts. Unused and pending volumes are sent after the
+ * shutdown.
+ */
 async function sendWhileRunning(sending: Sending): Promise<void> {
   const { services, options, volumes, task } = sending;
   const mounted = volumes.filter(({ key }) => !key.startsWith('unused'));
@@ -129,10 +138,11 @@ async function sendWhileRunning(sending: Sending): Promise<void> {
     const begin = performance.now();
     for (const volume of mounted) {
       const monitor = monitorProcess(services.paths, options.vmid);
-      // It has ended by itself.
+      // The container has exited on its own.
       if (!monitor) return;
       const place = { namespace: monitor.pid, folder: stagePath(volume.key) };
-      // What programs change in memory gets its time when it is written out; after that a new change gets a new time.
+      // Flush first. Changes made in memory get their mtime at writeback, and only after that does a further
+      // change update the mtime again.
       await flushTree(place);
       await send(sending, volume, { ...place, isInUse: true });
     }

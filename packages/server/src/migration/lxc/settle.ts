@@ -1,4 +1,4 @@
-/** How interrupted migrations of containers are settled. The configuration decides whose the container is. */
+/** Recovers from interrupted container migrations. The config determines which node owns the container. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { changeFile, guestOwner, readGuest, unlocked } from '../../guests/core/guest-store.ts';
@@ -7,10 +7,13 @@ import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import { textArg, type UndoArgs, type UndoContext } from '../../tasks/undo.ts';
 
-/** How long the new node may take to start a container, or to give it back (ms). */
+/** Timeout for the target node to start the container or hand it back. */
 const startPatience = 120_000;
 
-/** On the old node: it gets its container back, running as before, or has lost it and removes what that has left. Safe to repeat. */
+/**
+ * Recovery on the source node. If this node owns the container, restores its previous run state. Otherwise,
+ * removes the volumes left behind. Idempotent.
+ */
 export async function settleContainer(
   services: GuestServices,
   args: UndoArgs,
@@ -24,7 +27,7 @@ export async function settleContainer(
       try {
         return await comeBack(services, vmid, args.running === 1);
       } catch (error) {
-        // The new node was faster.
+        // Ignore the error if the target node won the race and took over the container.
         if (owner() === settings.node) throw error;
       }
     } else if (!isLocked(services, vmid)) break;
@@ -37,7 +40,10 @@ export async function settleContainer(
   if (failures.length > 0) throw failures[0];
 }
 
-/** On the new node, when its worker has died: all files of the container are here, so that it starts. Safe to repeat. */
+/**
+ * Recovery on the target node after its worker has died. All files have arrived at this point, so the
+ * container is started. Idempotent.
+ */
 export async function finishContainer(services: GuestServices, args: UndoArgs): Promise<void> {
   const vmid = Number(args.vmid);
   if (guestOwner(services.store, vmid)?.node === services.settings.node && isLocked(services, vmid))
@@ -57,7 +63,7 @@ async function comeBack(services: GuestServices, vmid: number, wasRunning: boole
   );
   if (!wasRunning || isRunning(services.paths, vmid)) return;
   const { log, warn } = logOf(services, vmid);
-  // A failing start leaves what the next one takes away.
+  // No undo is registered, because the next start cleans up after a failed one.
   await startContainer(
     services,
     vmid,

@@ -1,6 +1,7 @@
 /**
- * The encrypted connections between the two QEMU of a moving guest. Each migration has a key of its own (TLS-PSK), which the
- * receiving node makes and hands over through the API: no certificate of a node comes near a guest's process.
+ * Encrypts the connections between the source and target QEMU of a migration. Each migration has its own
+ * TLS-PSK key, which the target node generates and passes through the API, so node certificates are never
+ * exposed to a guest's process.
  */
 import { randomBytes } from 'node:crypto';
 import { chownSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,17 +12,18 @@ import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { cpuInfo } from '../../host/process/procfs.ts';
 
-/** Ids of the objects in QEMU: for its memory, and on the side that sends for its disks. */
+/** QEMU object IDs of the TLS credentials for memory and, on the source, for disks. */
 export const credentials = 'migration-tls';
 const diskCredentials = 'migration-disk-tls';
 const keyUser = 'migration';
 
-/** What a program of QEMU uses the key for. */
+/** Purpose for which a QEMU program uses the key. */
 export type KeyUse = 'server' | 'memory' | 'disks';
 
 /**
- * GnuTLS encrypts ten times as much with AES, where the processor has instructions for it, as with ChaCha20. But it renews AES keys after
- * 2^24 records, and QEMU 7.2 to 10.0 can crash then. So a guest's memory, which is sent in small records, and large disks stay with ChaCha20.
+ * Chooses the cipher profile for a disk. On CPUs with AES instructions, GnuTLS is ten times faster with AES
+ * than with ChaCha20. However, it renews AES keys after 2^24 records, which can crash QEMU 7.2 to 10.0. Large
+ * disks and guest memory, which is sent in small records, therefore use ChaCha20.
  */
 export const keyUseFor = (diskSize: number): KeyUse => (diskSize <= 2 ** 37 ? 'disks' : 'memory');
 
@@ -34,7 +36,10 @@ function priority(use: KeyUse): string {
   return ['NORMAL', '-CIPHER-ALL', ...ciphers.map((name) => `+${name}`)].join(':');
 }
 
-/** Parameters that every server of GnuTLS has (ffdhe2048, RFC 7919). Without this file QEMU looks for a prime of its own, for up to seconds. */
+/**
+ * Standard Diffie-Hellman parameters that every GnuTLS server has (ffdhe2048, RFC 7919). Without this file,
+ * QEMU generates its own prime, which can take seconds.
+ */
 const dhParameters = `-----BEGIN DH PARAMETERS-----
 MIIBCAKCAQEA//////////+t+FRYortKmq/cViAnPTzx2LnFg84tNpWp4TZBFGQz
 +8yTnc4kmz75fS/jY2MMddj2gbICrsRhetPfHtXV/WVhJDP1H18GbtCFY2VVPe0a
@@ -44,14 +49,14 @@ YdEIqUuyyOP7uWrat2DX9GgdT0Kj3jlN9K5W7edjcrsZCwenyO4KbXCeAvzhzffi
 ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==
 -----END DH PARAMETERS-----
 `;
-/** Ports of migrations, as in Proxmox VE: the firewall lets other nodes reach them. */
+/** Migration port range, the same as in Proxmox VE. The firewall opens it to other nodes. */
 const ports = { first: 60000, last: 60050 };
 
 export const newKey = (): string => randomBytes(32).toString('hex');
 
 const keyFolder = (paths: DataPaths, vmid: number): string => join(paths.qemuRun, `${vmid}.tls`);
 
-/** Where QEMU's programs read the key; both sides name it in their options. */
+/** Writes the key files that QEMU's programs read. Both sides reference this directory in their options. */
 export function writeKey(paths: DataPaths, vmid: number, key: string): void {
   const folder = keyFolder(paths, vmid);
   const { uid, gid } = guestAccount();
@@ -74,24 +79,24 @@ const credentialsOf = (paths: DataPaths, vmid: number, use: KeyUse) => ({
   ...(use === 'server' ? {} : { username: keyUser }),
 });
 
-/** For `--object` of QEMU's programs. */
+/** Returns the `--object` argument for QEMU's programs. */
 export const credentialsOption = (paths: DataPaths, vmid: number, use: KeyUse): string =>
   JSON.stringify(credentialsOf(paths, vmid, use));
 
-/** Gives a running QEMU the key of a migration that `writeKey` has written. */
+/** Loads the migration key that `writeKey` has written into a running QEMU. */
 export async function addCredentials(
   qmp: QmpClient,
   paths: DataPaths,
   vmid: number,
   uses: readonly KeyUse[],
 ): Promise<void> {
-  // QEMU carries commands out in their order: no need to wait for each answer.
+  // QEMU executes commands in order, so they can be pipelined.
   const removed = removeCredentials(qmp);
   await Promise.all(uses.map((use) => qmp.execute('object-add', credentialsOf(paths, vmid, use))));
   await removed;
 }
 
-/** Of an earlier migration, too. */
+/** Removes the TLS credential objects, including any left over from an earlier migration. */
 export async function removeCredentials(qmp: QmpClient): Promise<void> {
   const ids = [credentials, diskCredentials];
   await Promise.all(ids.map((id) => qmp.execute('object-del', { id }).catch(() => {})));
@@ -101,10 +106,10 @@ export function forgetKey(paths: DataPaths, vmid: number): void {
   rmSync(keyFolder(paths, vmid), { recursive: true, force: true });
 }
 
-/** A port of `host` that nobody listens on. */
+/** Returns a free migration port on `host`. */
 export async function freePort(host: string, taken: readonly number[] = []): Promise<number> {
   const count = ports.last - ports.first + 1;
-  // Several guests may arrive at the same moment: they begin to look in different places.
+  // Start at a random offset, so that concurrent incoming migrations are unlikely to pick the same port.
   const start = Math.floor(Math.random() * count);
   for (let tried = 0; tried < count; tried++) {
     const port = ports.first + ((start + tried) % count);

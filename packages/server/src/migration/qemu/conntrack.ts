@@ -1,4 +1,4 @@
-/** What the firewall knows of a running VM's connections goes to the new node with it. */
+/** Transfers the firewall's conntrack entries for a running VM to the target node. */
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -10,12 +10,12 @@ import { guardedNetDevices } from '../../network/firewall/guard.ts';
 import { forgetConnections, trackedConnections } from '../../network/tracked-connections.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
-/** Characters in one call; its body has room for half a MiB. */
+/** Maximum number of characters per request. The request body limit is half a MiB. */
 const longestCall = 400_000;
 
 /**
- * Addresses of the VM on network devices that the firewall protects: those that cloud-init gives it, that the node has talked to, and that
- * its guest agent reports.
+ * Returns the VM's addresses on firewalled network devices, collected from cloud-init, the host's neighbor
+ * table and the guest agent.
  */
 export async function protectedAddresses(
   services: GuestServices,
@@ -59,7 +59,10 @@ async function reportedAddresses(
     .map((one) => one['ip-address']);
 }
 
-/** Never rejects: a connection that the new node does not know may stall, and nothing else. */
+/**
+ * Sends the conntrack entries to the target node. Never rejects, because the worst outcome is that some
+ * connections stall.
+ */
 export async function sendConnections(
   services: GuestServices,
   vmid: number,
@@ -83,7 +86,7 @@ export async function sendConnections(
   }
 }
 
-/** Whole lines, joined up to a length. */
+/** Joins whole lines into batches of at most `maxLength` characters. */
 export function partsOf(lines: readonly string[], longest: number): string[] {
   const parts: string[] = [];
   for (const line of lines) {
@@ -95,6 +98,6 @@ export function partsOf(lines: readonly string[], longest: number): string[] {
   return parts;
 }
 
-/** The guest is on another node. */
+/** Removes the local conntrack entries after the guest has moved to another node. */
 export const endConnections = (addresses: readonly string[]): Promise<void> =>
   addresses.length === 0 ? Promise.resolve() : forgetConnections(addresses).catch(() => {});

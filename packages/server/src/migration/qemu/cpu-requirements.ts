@@ -1,4 +1,4 @@
-/** The features of its processor that a VM needs from another node. */
+/** Determines the CPU features that a VM requires on the target node. */
 
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -12,12 +12,15 @@ export interface CpuNeeds {
   readonly flags: readonly string[];
 }
 
-/** Answers of QEMU by accelerator and processor: it says the same until it is updated, and then the daemon starts anew. */
+/**
+ * Cache of CPU flags by accelerator and CPU model. The result changes only with a QEMU upgrade, which also
+ * restarts the daemon.
+ */
 const known = new Map<string, Promise<readonly string[]>>();
 
 /**
- * Undefined: every node can have it. So it is without a CPU type; and a type that stands for the node's own processor is another one after
- * each start.
+ * Returns the required CPU flags, or undefined if any node will do. This is the case if no CPU type is set,
+ * or if a stopped VM uses the host CPU type, which is resolved again at each start.
  */
 export async function cpuNeeds(
   services: GuestServices,
@@ -36,7 +39,10 @@ export async function cpuNeeds(
   return { accelerator: wanted.accelerator, flags: await flags };
 }
 
-/** What QEMU's arguments say of it. Without KVM, QEMU leaves out what it cannot emulate, on every node the same. */
+/**
+ * Returns the accelerator and CPU model from QEMU's arguments if they constrain the target node. Without KVM,
+ * a named model does not, because QEMU omits the same unsupported features on every node.
+ */
 export function neededCpu(
   args: readonly string[],
   isRunning: boolean,

@@ -1,4 +1,4 @@
-/** A running VM on its way to the new node, up to the end of its QEMU here. */
+/** Source side of a live migration, up to the exit of the local QEMU. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { guestOwner, type StoredGuest } from '../../guests/core/guest-store.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -14,7 +14,7 @@ import type { Departure } from './source-state.ts';
 
 const uses = ['memory', 'disks'] as const;
 
-/** Gives the addresses whose connections the new node knows by now. */
+/** Sends the running VM. Returns the addresses whose conntrack entries were transferred. */
 export async function sendRunning(
   departure: Departure,
   qmp: QmpClient,
@@ -26,7 +26,7 @@ export async function sendRunning(
     prepareHere(departure, qmp),
   ]);
   let connections: Promise<void> | undefined;
-  // An older node has made one of its own.
+  // A target node on an older version generates its own key.
   if (landing.key !== undefined && landing.key !== offer.key) {
     writeKey(services.paths, vmid, landing.key);
     await addCredentials(qmp, services.paths, vmid, uses);
@@ -51,7 +51,7 @@ export async function sendRunning(
   };
   const keys = mirrored.map(({ key }) => key);
   await sendRunningGuest(qmp, keys, destination, { ...options, mustWait }, task, async () => {
-    // The guest does not wait for it.
+    // Awaited later, so that it does not add to the downtime.
     connections = sendConnections(services, vmid, departure.target, addresses, task);
     if (differences.size === 0) return;
     await sendDifferences(qmp, [...differences.values()], undefined, task);
@@ -61,7 +61,10 @@ export async function sendRunning(
   return addresses;
 }
 
-/** What can be done while the other node starts its QEMU. Gives the addresses whose connections are to move along. */
+/**
+ * Prepares the source while the target node starts its QEMU. Returns the addresses whose conntrack entries
+ * must be transferred.
+ */
 async function prepareHere(
   { services, vmid, offer, options }: Departure,
   qmp: QmpClient,
@@ -92,7 +95,7 @@ async function beginDifferences(
   return differences;
 }
 
-/** The new node's disk, as a node of the running QEMU. */
+/** Returns the block node options through which the local QEMU writes to a disk on the target node. */
 const diskTarget = (
   landing: Landing,
   { key, size }: Pick<MovingVolume, 'key' | 'size'>,
@@ -107,8 +110,9 @@ const diskTarget = (
 });
 
 /**
- * Ends QEMU here as soon as the configuration says that the guest is the other node's, while that lets it go on. `ended`: the end of
- * that node's task, by which it may be known earlier.
+ * Kills the local QEMU as soon as the config shows that the target owns the guest, in parallel with the
+ * target resuming it. `ended` resolves when the target's task finishes, which may happen before the config
+ * update arrives.
  */
 export async function endHere(
   { services, vmid, target, task }: Departure,

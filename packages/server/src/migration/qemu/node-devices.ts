@@ -1,4 +1,7 @@
-/** Devices and directories of its node that a VM uses. One with a mapping exists on other nodes, too: a VM that starts there gets theirs. */
+/**
+ * Host devices and directories that a VM uses. A mapped device can also exist on other nodes, where the VM
+ * gets that node's device at start.
+ */
 
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { qemuHostpciKeys, qemuUsbKeys, qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -15,7 +18,7 @@ import {
 } from '../../guests/core/mappings.ts';
 
 export interface NodeDevice {
-  /** `hostpci0`, `usb1`, … */
+  /** Config key, such as `hostpci0` or `usb1`. */
   readonly key: string;
   readonly mapping?: { readonly kind: MappingKind; readonly id: string };
 }
@@ -46,24 +49,29 @@ function mappingOf(key: string, text: string): NodeDevice['mapping'] {
   return kind && id !== undefined ? { kind, id } : undefined;
 }
 
-/** Those that other nodes may have as well. */
+/** Returns the devices that use a mapping and may therefore exist on other nodes. */
 export const mappedDevices = (devices: readonly NodeDevice[]): Required<NodeDevice>[] =>
   devices.flatMap(({ key, mapping }) => (mapping ? [{ key, mapping }] : []));
 
-/** A mapping can say that its devices take their state along: QEMU then asks the driver. */
+/**
+ * Returns whether the device's mapping is marked as live-migration-capable. QEMU then migrates the device
+ * state through the driver.
+ */
 export function canMoveRunning(store: ConfigStore, { mapping }: NodeDevice): boolean {
   if (mapping?.kind !== 'pci') return false;
   const section = mappings(store, 'pci').find(({ id }) => id === mapping.id);
   return section !== undefined && sectionValue(section, 'live-migration-capable') === '1';
 }
 
-/** Keys of what keeps a running VM on its node. */
+/** Returns the keys of the devices that prevent live migration. */
 export const boundWhileRunning = (store: ConfigStore, properties: ConfigProperties): string[] =>
   nodeDevices(properties)
     .filter((device) => !canMoveRunning(store, device))
     .map(({ key }) => key);
 
-/** Whether the VM finds the device when it starts on the node, as far as the documents tell. */
+/**
+ * Returns whether the device's mapping has an entry for the node. The node's actual hardware is not checked.
+ */
 export function hasDevice(store: ConfigStore, { mapping }: NodeDevice, node: string): boolean {
   if (!mapping) return false;
   const section = mappings(store, mapping.kind).find(({ id }) => id === mapping.id);

@@ -1,4 +1,4 @@
-/** What a migration of a VM takes along, and what keeps it from moving. */
+/** Determines which volumes a VM migration must copy, and checks that the VM can be migrated. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -21,16 +21,22 @@ import { boundWhileRunning, nodeDevices } from './node-devices.ts';
 export interface MigrationRequest {
   readonly vmid: number;
   readonly target: string;
-  /** The guest may be moved while it runs. */
+  /** Allow live migration. */
   readonly online: boolean;
   readonly withLocalDisks: boolean;
-  /** Also with devices that only this node has, while the guest is shut down. */
+  /** Allow migrating a stopped guest that uses devices that only this node has. */
   readonly force?: boolean;
-  /** Where volumes of a storage go; `*`: all others. Without an entry: to the storage of the same name. */
+  /**
+   * Maps source storages to target storages. `*` matches all others. Without an entry, the target storage has
+   * the same name.
+   */
   readonly storages: ReadonlyMap<string, string>;
-  /** Volumes of which the new node has a copy by replication, with their snapshots; without the bases of linked clones. */
+  /**
+   * Volumes that are replicated to the target node, including their snapshots. The IDs omit the base volume
+   * of a linked clone.
+   */
   readonly replicas?: readonly string[];
-  /** It gets them for this migration. */
+  /** True if the replicas do not exist yet and are created just for this migration. */
   readonly copiesFirst?: boolean;
 }
 
@@ -39,7 +45,10 @@ export interface MigrationPlan {
   readonly volumes: readonly MovingVolume[];
 }
 
-/** Throws what forbids the migration, in the order in which people can do something about it. */
+/**
+ * Returns the migration plan. Throws if the VM cannot be migrated, reporting problems in the order in which
+ * the user can fix them.
+ */
 export async function planMigration(
   services: GuestServices,
   request: MigrationRequest,
@@ -98,7 +107,7 @@ function demandMovable({ key, volid, kind, inSnapshot }: LocalVolume, running: b
     );
 }
 
-/** Has the new node a copy that becomes the volume itself? */
+/** Returns whether the target node has a replica that can be used as the volume. */
 function isCopied(
   { replicas, storages }: MigrationRequest,
   { volid, inSnapshot }: Pick<LocalVolume, 'volid' | 'inSnapshot'>,
@@ -119,7 +128,7 @@ async function placeOf(
   const from = parseVolumeId(volid).storage;
   const isReplica = isCopied(request, volume);
   const stream = isReplica ? undefined : await streamOf(services, volume, running);
-  // Snapshots name their volumes, too.
+  // Streamed and replicated volumes keep their storage, because snapshots reference them by ID.
   const storage = stream || isReplica ? from : (storages.get(from) ?? storages.get('*') ?? from);
   services.storage.demandContent(storage, qemuKind.content);
   if (!isOnNode(services, storage, target))
@@ -144,7 +153,10 @@ async function placeOf(
   };
 }
 
-/** How a volume that nobody writes to is sent as it is; undefined: its present state is copied. */
+/**
+ * Returns the stream format for sending an idle volume as is, or undefined if only its current state is
+ * copied.
+ */
 async function streamOf(
   services: GuestServices,
   { volid, kind, inSnapshot }: LocalVolume,

@@ -1,4 +1,7 @@
-/** Disks of a guest that does not run: QEMU's storage daemon takes in what the other node's qemu-img writes. */
+/**
+ * Receives the disks of a stopped guest. qemu-storage-daemon exports them over NBD, and the source node's
+ * qemu-img writes to them.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, rmSync } from 'node:fs';
@@ -14,14 +17,14 @@ import { announceLanding, isSent } from '../../transfer/endpoint-file.ts';
 import { credentials, credentialsOption, freePort, newKey, writeKey } from './channel.ts';
 
 const program = 'qemu-storage-daemon';
-/** How often it is checked whether all has been sent (ms). */
+/** Interval between checks for the end of the transfer. */
 const lookEvery = 100;
 
-/** Resolves when the other node has said that it has sent all, and that is on disk. */
+/** Resolves once the source node reports completion and the data is on disk. */
 export async function receiveImages(
   services: GuestServices,
   vmid: number,
-  /** Volume ids by the names of their exports. */
+  /** Volume IDs by export name. */
   volumes: ReadonlyMap<string, string>,
   encrypted: boolean,
   host: string,
@@ -57,7 +60,7 @@ export async function receiveImages(
     }
   };
   try {
-    // Written when it listens.
+    // The storage daemon writes its pid file once it is listening.
     await until(() => existsSync(ready));
     announceLanding(services.paths, vmid, {
       host,
@@ -66,7 +69,7 @@ export async function receiveImages(
     });
     await until(() => isSent(services.paths, vmid));
   } finally {
-    // Asked to end, it writes out all that it holds.
+    // SIGTERM makes the storage daemon flush its data before it exits.
     if (server.exitCode === null) server.kill('SIGTERM');
     await exited;
     rmSync(ready, { force: true });

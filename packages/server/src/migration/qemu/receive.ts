@@ -1,4 +1,7 @@
-/** The new node's part in a migration: volumes, a QEMU that waits, and the moment at which the guest is this node's. */
+/**
+ * Target side of a VM migration: creates the volumes, starts a QEMU that waits for the incoming state, and
+ * takes ownership of the guest.
+ */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -68,7 +71,7 @@ export async function receiveGuest(
     try {
       const arrival = { services, vmid, offer, origin, file, task: { ...task, signal } };
       await (offer.running ? receiveRunning(arrival) : receiveStopped(arrival));
-      // Disks that went to another storage.
+      // Remove the replicas of disks that were migrated to a different storage.
       await removeUnnamed(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
     } finally {
       taken.abort();
@@ -83,9 +86,9 @@ interface ArrivingGuest {
   readonly services: GuestServices;
   readonly vmid: number;
   readonly offer: Offer;
-  /** As it is on the other node. */
+  /** The guest as stored on the source node. */
   readonly origin: StoredGuest;
-  /** With the volumes of this node. */
+  /** The config, rewritten to use this node's volumes. */
   readonly file: GuestConfigFile;
   readonly task: TaskContext;
 }
@@ -125,7 +128,7 @@ async function placeVolumes(
   return placed;
 }
 
-/** Takes in a volume with all that it holds, under the name that it has. */
+/** Fetches a volume with all of its contents and keeps its name. */
 async function fetchVolume(
   services: GuestServices,
   vmid: number,
@@ -179,7 +182,7 @@ async function receiveRunning({ services, vmid, offer, origin, file, task }: Arr
   const host = addressFor(services, offer.network);
   const key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
   const prepare = async () => {
-    // Connects to the cluster's store: the guest stands still while the transaction below is made.
+    // Connect to the cluster store early, because the guest is paused during the takeover transaction below.
     store.history(origin.path, 1).catch(() => {});
     if (key !== undefined) writeKey(paths, vmid, key);
   };
@@ -187,7 +190,7 @@ async function receiveRunning({ services, vmid, offer, origin, file, task }: Arr
     const landing = await listen(qmp, paths, vmid, offer, host, key);
     announceLanding(paths, vmid, landing);
     await untilStatus(qmp, 'completed', task);
-    // From here on the guest is this node's, whatever fails.
+    // After the takeover, this node owns the guest, even if a later step fails.
     await takeOver(services, 'qemu', origin, file, task.user, task.signal);
     task.keep();
     if (offer.replication) {
@@ -197,7 +200,7 @@ async function receiveRunning({ services, vmid, offer, origin, file, task }: Arr
       if (!offer.replication.isOver) await trackFromHere(qmp, keys, offer.replication);
     }
     if (landing.diskPort !== undefined) await qmp.execute('nbd-server-stop');
-    // The guest does not wait for it.
+    // Not awaited, so that it does not add to the downtime.
     void removeCredentials(qmp);
     return !running.paused;
   };
@@ -206,7 +209,10 @@ async function receiveRunning({ services, vmid, offer, origin, file, task }: Arr
   await startGuest(here, vmid, { skiplock: true, arrival: { hardware, prepare, receive } }, task);
 }
 
-/** All of a running guest's memory comes at once. Without room for it, the kernel would end other guests. */
+/**
+ * Throws if the node lacks free memory for the VM. A live migration fills all guest memory at once, so the
+ * OOM killer would otherwise kill other guests.
+ */
 function demandFreeMemory({ properties }: GuestConfigFile, vmid: number, node: string): void {
   const wanted = guestMemory(requireQemuConfig(properties, vmid));
   const free = Math.floor(memoryInfo().available / 1024 ** 2);
@@ -219,7 +225,7 @@ function demandFreeMemory({ properties }: GuestConfigFile, vmid: number, node: s
   );
 }
 
-/** Lets QEMU wait for memory and disks. */
+/** Makes QEMU listen for the incoming memory and disks. */
 async function listen(
   qmp: QmpClient,
   paths: GuestServices['paths'],

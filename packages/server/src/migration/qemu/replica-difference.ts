@@ -1,6 +1,7 @@
 /**
- * Disks of which the new node has a copy by replication: only what has been written since the last run is sent, once while the guest runs, and what
- * is left while it stands still. QEMU's bitmap of the replication job goes on meanwhile, so that the copy can be mended when the migration fails.
+ * Incremental transfer of disks that are replicated to the target node. Only blocks written since the last
+ * replication run are sent, first while the guest is running and then the remainder while it is paused. The
+ * replication job's dirty bitmap keeps recording, so that the replica can be repaired if the migration fails.
  */
 
 import {
@@ -12,9 +13,9 @@ import {
 import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 
-/** A disk whose difference is being sent. */
+/** A disk that is being sent incrementally. */
 export interface Difference {
-  /** Of the disk's image. */
+  /** Block node name of the disk's image. */
   readonly node: string;
   readonly copy: Mirror;
 }
@@ -27,10 +28,16 @@ interface BlockNodeInfo {
   readonly 'dirty-bitmaps'?: readonly { readonly name?: string; readonly recording: boolean }[];
 }
 
-/** Prefix of the bitmaps of a replication job: see guests/qemu/point-in-time/dirty-bitmaps.ts. */
+/**
+ * Returns the dirty bitmap name for a replication job, or its prefix if the ID is omitted. See
+ * guests/qemu/point-in-time/dirty-bitmaps.ts.
+ */
 export const replicationBitmap = (job: string, moment = ''): string => `ryokan:replication-${job}:${moment}`;
 
-/** Opens the other node's copy. Undefined: QEMU does not know what has changed, so that all of the disk has to be sent. */
+/**
+ * Opens the replica on the target node. Returns undefined if QEMU has no dirty bitmap for the disk, in which
+ * case the whole disk must be sent.
+ */
 export async function beginDifference(
   qmp: QmpClient,
   key: string,
@@ -53,7 +60,7 @@ export async function beginDifference(
   return { node, copy };
 }
 
-/** Sends what has changed since the last call. */
+/** Sends the blocks that have changed since the last call. */
 export async function sendDifferences(
   qmp: QmpClient,
   differences: readonly Difference[],
@@ -83,7 +90,10 @@ export async function endDifferences(qmp: QmpClient, differences: readonly Diffe
   );
 }
 
-/** The copies change places: what the guest writes here from now on is for the node that it comes from. */
+/**
+ * Starts dirty bitmaps for the reversed replication job, so that future writes on this node are replicated to
+ * the former source.
+ */
 export async function trackFromHere(
   qmp: QmpClient,
   keys: readonly string[],

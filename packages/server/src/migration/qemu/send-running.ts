@@ -1,4 +1,7 @@
-/** The memory and disks of a running VM on their way to another QEMU. Afterwards the VM stands still here, and its disks are as the copies. */
+/**
+ * Sends the memory and disks of a running VM to another QEMU. Afterward, the local VM is paused and the
+ * copies match its disks.
+ */
 import { msg } from '@ryokan/api/text.ts';
 import {
   closeTargets,
@@ -14,29 +17,32 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { departureName } from '../source-cleanup.ts';
 
 export interface Destination {
-  /** Where the other QEMU waits for the memory, as QMP takes it. */
+  /** QMP migration URI on which the target QEMU listens. */
   readonly uri: string;
-  /** The disk of that QEMU as a node `name` of this one. */
+  /** Returns the options for a local block node `name` that is connected to the target QEMU's disk. */
   disk(key: string, name: string): JsonObject;
 }
 
 export interface SendOptions {
-  /** Bytes a second; undefined for no limit. */
+  /** Rate limit in bytes per second, or undefined if unlimited. */
   readonly rateLimit?: number | undefined;
-  /** Milliseconds for which the guest may stand still at the end. */
+  /** Maximum downtime at switchover, in milliseconds. */
   readonly downtime: number;
-  /** Holds the disks back while there is no room for them. */
+  /** Pauses the disk copy while the target is low on free space. */
   readonly mustWait?: MustWait;
 }
 
-/** False: it is paused. */
+/** Returns false if the VM is paused. */
 export const isGoing = async (qmp: QmpClient): Promise<boolean> =>
   (await qmp.execute<{ running: boolean }>('query-status')).running;
 
-/** After `prepareSending`. `whileStill` runs when nobody writes to the disks any more. */
+/**
+ * Sends the VM. Call `prepareSending` first. `whilePaused` runs once the guest has stopped writing to its
+ * disks.
+ */
 export async function sendRunningGuest(
   qmp: QmpClient,
-  /** Of the disks that are copied. */
+  /** Config keys of the disks to copy. */
   keys: readonly string[],
   destination: Destination,
   options: SendOptions,
@@ -61,7 +67,7 @@ export async function sendRunningGuest(
   await stopEmulated(qmp, task);
   await qmp.execute('migrate', { uri: destination.uri });
   await untilStatus(qmp, 'pre-switchover', task, progress(task));
-  // Nobody writes any more: the copies are as the disks are.
+  // The guest is paused, so the mirrors are in sync with the disks.
   await endReady(qmp, mirrors);
   await closeTargets(qmp, mirrors);
   await whileStill();
@@ -80,7 +86,10 @@ const progress =
       task.progress(0.5 + (1 - ram.remaining / ram.total) / 2, msg('task.copyingMemory')`copying memory`);
   };
 
-/** `credentials`: id of those that the connection for the memory needs; undefined: something else protects it, or nothing. */
+/**
+ * Sets the migration capabilities and parameters. `credentials` is the ID of the TLS credentials for the
+ * memory stream, or undefined if the stream is unencrypted or protected by other means.
+ */
 export async function prepareSending(
   qmp: QmpClient,
   credentials: string | undefined,

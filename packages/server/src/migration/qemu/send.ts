@@ -1,4 +1,4 @@
-/** The old node's part in a migration: it has the guest until the new one has taken it over. */
+/** Source side of a VM migration. The source node owns the guest until the target has taken it over. */
 import { randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
@@ -42,7 +42,7 @@ export async function migrateVm(
   const { vmid, target } = options;
   await guestLock(services, 'qemu', vmid, task, async () => {
     const connected = callAhead({ services, target });
-    // QEMU answers while this node makes its plan.
+    // Query QEMU in parallel with planning.
     const [state, { running: isRunning, volumes }] = await Promise.all([
       withQmpIfRunning(services, vmid, async (qmp) => (qmp ? presentState(services, vmid, qmp) : undefined)),
       planMigration(services, options),
@@ -97,7 +97,10 @@ async function presentState(
   return { hardware, paused: !going };
 }
 
-/** The new node begins while the lock is being written, and waits for that: one does not hold up the other. */
+/**
+ * Starts the target's task while the lock is still being written. The target waits for the lock, so the two
+ * steps can overlap.
+ */
 async function beginWhileLocking(
   departure: Departure,
   lock: ComingLock,
@@ -129,7 +132,7 @@ async function offerStreams(
   return offered;
 }
 
-/** Resolves when the new node has fetched all of them. */
+/** Resolves once the target node has fetched all streams. */
 async function sendStreams(
   departure: Departure,
   streams: readonly OfferedVolume[],
@@ -139,7 +142,7 @@ async function sendStreams(
   const { services, task } = departure;
   const over = new AbortController();
   const signal = AbortSignal.any([task.signal, over.signal]);
-  // A node that gives up fetches nothing.
+  // Also watch the target's task, because a failed target never fetches the streams.
   const given = untilEnded({ ...departure, task: { ...task, signal } }, upid);
   const sent = Promise.all(
     streams.map(async ({ volid, format, stream }) => {
@@ -162,7 +165,7 @@ async function sendStreams(
 
 async function sendStopped(departure: Departure, upid: string): Promise<void> {
   const { services, vmid, target, offer, options, path, task } = departure;
-  // Nothing has written to a copy's original since it was brought up to date.
+  // Skip replicas. Their source volumes have not been written to since the last update.
   const images = offer.volumes.filter((one) => !one.generated && !one.isReplica && !one.stream);
   if (images.length === 0) return;
   const landing = await untilListening(departure, upid);
@@ -199,7 +202,7 @@ async function sendStopped(departure: Departure, upid: string): Promise<void> {
   await callNode(services, target, { method: 'DELETE', path }, task.signal);
 }
 
-/** The guest is on the other node: what it has left here goes. */
+/** Cleans up the source node after the guest has moved. */
 async function leave(
   { services, vmid, target, offer, options, task }: Departure,
   guest: StoredGuest,

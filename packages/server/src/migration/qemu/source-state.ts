@@ -1,4 +1,4 @@
-/** What is known of a VM that leaves this node while it does so. */
+/** Source-side state of a VM migration. */
 import type { ReplicationJob } from '../../replication/jobs.ts';
 import type { Arrival } from '../../transfer/target-task.ts';
 import type { Offer } from '../protocol.ts';
@@ -8,9 +8,12 @@ import type { SendOptions } from './send-running.ts';
 export interface MigrationOptions extends MigrationRequest, SendOptions {
   readonly encrypted: boolean;
   readonly network?: string | undefined;
-  /** What the firewall knows of the guest's connections goes with it. */
+  /** Also transfer the guest's conntrack entries. */
   readonly withConnections: boolean;
-  /** A replication job to the new node, and how its copy is brought up to date. The guest's lock is held meanwhile. */
+  /**
+   * Replication job to the target node, and a function that updates the replica. `update` is called with the
+   * guest lock held.
+   */
   readonly replication?: { readonly job: ReplicationJob; update(): Promise<void> } | undefined;
 }
 

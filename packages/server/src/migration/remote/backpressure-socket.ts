@@ -1,11 +1,14 @@
-/** A socket in front of another one, which hands bytes on only while there is room for what they carry. */
+/** A socket proxy that applies backpressure while the target storage is low on space. */
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import { heldInput, type MustWait } from '../../host/process/pause-when-full.ts';
 
-/** Resolves when it listens at `path`. `signal` ends what waits. */
+/**
+ * Proxies connections from `path` to `upstream`, and resolves once it is listening. Aborting `signal` closes
+ * connections that are being held back.
+ */
 export async function listenHeld(
   path: string,
   behind: string,
@@ -17,7 +20,7 @@ export async function listenHeld(
     const to = connect(behind);
     endTogether(from, to);
     to.pipe(from);
-    // The answers still go the other way when all has come.
+    // Keep the socket open after its input ends, so that responses can still be delivered.
     const bytes = from.iterator({ destroyOnReturn: false });
     pipeline(heldInput(bytes, mustWait, signal), to).catch(() => from.destroy());
   });

@@ -1,4 +1,7 @@
-/** Commands in a tunnel between clusters: a JSON object a line with `cmd`, and one with `success` as the answer. */
+/**
+ * Implements the command protocol of a tunnel between clusters. Each line is one JSON object. Requests have a
+ * `cmd` member and responses have a `success` member.
+ */
 import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -7,7 +10,9 @@ import { writeInPieces } from './endpoint.ts';
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** Answers commands until the connection ends. `handle` rejects with what the other side is told. */
+/**
+ * Serves commands until the connection closes. If `handle` rejects, the error message is sent to the peer.
+ */
 export async function answerCommands(
   connection: Duplex,
   handle: (command: string, params: Values) => Promise<Values>,
@@ -24,7 +29,7 @@ export async function answerCommands(
   }
 }
 
-/** The side that gives commands: one at a time. */
+/** Client side of the tunnel. Sends one command at a time. */
 export class TunnelCommands {
   private readonly lines: AsyncIterator<string>;
   private last: Promise<unknown> = Promise.resolve();
@@ -33,7 +38,10 @@ export class TunnelCommands {
     this.lines = createInterface({ input: connection })[Symbol.asyncIterator]();
   }
 
-  /** Several callers take turns. Rejects with 'failed' when the other side refuses, else nobody knows what it has done. */
+  /**
+   * Runs a command after all earlier ones have completed. Rejects with 'failed' if the peer reports an error.
+   * After any other error, it is unknown whether the peer executed the command.
+   */
   run<T>(cmd: string, params: Values = {}): Promise<T> {
     const answer = this.last.then(() => this.ask<T>(cmd, params));
     this.last = answer.catch(() => {});

@@ -1,4 +1,7 @@
-/** Another cluster, as a guest of this one sees it on its way there: calls of its API, and sockets behind it. */
+/**
+ * Client for the target cluster of a remote migration. Makes API calls and opens WebSocket connections to
+ * tunnel sockets.
+ */
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -13,18 +16,21 @@ import { type NodeAddress, NodeAgent } from '../../host/net/peer-https-agent.ts'
 const defaultPort = 8006;
 const connectTimeout = 10_000;
 const callTimeout = 60_000;
-/** Gateways take no longer messages (bytes). */
+/** Maximum message size that gateways accept. */
 const longestMessage = 64 * 1024;
 
 export interface EndpointOptions {
   readonly host: string;
   readonly port: number;
-  /** `USER@REALM!ID=SECRET` */
+  /** API token in the form `USER@REALM!ID=SECRET`. */
   readonly token: string;
   readonly fingerprint: string | undefined;
 }
 
-/** Reads `host=…,apitoken=…`: the token itself has equals signs. Throws 'parameter'. */
+/**
+ * Parses `host=…,apitoken=…`, where the token itself contains equals signs. Throws 'parameter' if the host or
+ * token is missing or malformed.
+ */
 export function parseEndpoint(text: string): EndpointOptions {
   const values = new Map(
     text.split(',').map((part) => {
@@ -51,7 +57,7 @@ export class RemoteCluster {
     private readonly token: string,
   ) {}
 
-  /** Rejects with 'forbidden' when the caller may not make this node connect there. */
+  /** Rejects with 'forbidden' if the caller is not allowed to connect this node to the host. */
   static async open(
     { host, port, token, fingerprint }: EndpointOptions,
     reach: Reach,
@@ -85,7 +91,7 @@ export class RemoteCluster {
     );
   }
 
-  /** The bytes of a socket there. */
+  /** Opens a byte stream to a socket in the remote cluster. */
   async connect(path: string, params: Readonly<Record<string, string>>): Promise<Duplex> {
     const { address, port } = this.node;
     const host = isIP(address) === 6 ? `[${address}]` : address;
@@ -104,7 +110,7 @@ export class RemoteCluster {
       );
     });
     const stream = createWebSocketStream(socket);
-    // Its end is noticed by those who read and write.
+    // Readers and writers handle the error when they notice that the stream has closed.
     stream.on('error', () => {});
     return stream;
   }
@@ -114,7 +120,7 @@ export class RemoteCluster {
   }
 }
 
-/** Writes in pieces that gateways take; resolves when the connection wants more. */
+/** Writes data in chunks that are small enough for gateways. Resolves when the stream is ready for more. */
 export async function writeInPieces(stream: Duplex, bytes: Buffer): Promise<void> {
   for (let at = 0; at < bytes.length; at += longestMessage)
     await new Promise<void>((resolve, reject) => {

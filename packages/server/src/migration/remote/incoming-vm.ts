@@ -1,5 +1,6 @@
 /**
- * A VM that arrives from another cluster while it runs there. Its QEMU waits here for disks and memory; the other side says when it may go on.
+ * Receives a live migration of a VM from another cluster. A local QEMU waits for the disks and memory, and
+ * the source decides when the VM resumes.
  */
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
@@ -18,7 +19,9 @@ import { listenHeld } from './backpressure-socket.ts';
 
 export type Params = Readonly<Record<string, unknown>>;
 
-/** Sockets of the waiting QEMU, by the names under which Proxmox VE expects them. */
+/**
+ * Returns the sockets of the receiving QEMU, each with the name that Proxmox VE expects and its real path.
+ */
 export const arrivalSockets = (paths: DataPaths, vmid: number) => ({
   memory: { name: `/run/qemu-server/${vmid}.migrate`, path: join(paths.qemuRun, `${vmid}.arrive`) },
   disks: { name: `/run/qemu-server/${vmid}_nbd.migrate`, path: join(paths.qemuRun, `${vmid}.arrive-nbd`) },
@@ -29,7 +32,7 @@ const objectIn = (params: Params, key: string): Params => {
   return typeof value === 'object' && value !== null ? (value as Params) : {};
 };
 
-/** The other side's decision, which the waiting QEMU needs. */
+/** The source's pending decision on whether to resume the VM. */
 class Decision {
   readonly made: Promise<boolean>;
   make: (goesOn: boolean) => void = () => {};
@@ -43,7 +46,7 @@ class Decision {
 
 export class ArrivingVm {
   private readonly sockets: ReturnType<typeof arrivalSockets>;
-  /** Where QEMU itself waits for the disks. */
+  /** Socket of QEMU's NBD server, behind the backpressure proxy. */
   private readonly diskSocket: string;
   private readonly end = new AbortController();
   private readonly decision = new Decision();
@@ -55,7 +58,7 @@ export class ArrivingVm {
   constructor(
     private readonly services: GuestServices,
     private readonly vmid: number,
-    /** Whether the storages of its disks have no room for more. */
+    /** Reports whether the target storages are too low on space to accept more data. */
     private readonly mustWait: MustWait,
     private readonly task: TaskContext,
   ) {
@@ -63,7 +66,10 @@ export class ArrivingVm {
     this.diskSocket = `${this.sockets.disks.path}-qemu`;
   }
 
-  /** Resolves when QEMU waits. `params` are those of the command `start`. */
+  /**
+   * Starts QEMU and resolves once it is ready for the migration. `params` are the parameters of the tunnel
+   * command `start`.
+   */
   async start(params: Params): Promise<Params> {
     const { services, vmid, task, sockets } = this;
     const { forcemachine, forcecpu, 'nets-host-mtu': mtus } = objectIn(params, 'start_params');
@@ -122,19 +128,19 @@ export class ArrivingVm {
       });
   }
 
-  /** Nobody writes to the disks from outside any more: the memory is here. */
+  /** Stops the NBD server once the memory has arrived, because the source no longer writes to the disks. */
   async closeDisks(): Promise<void> {
     await this.arrived;
     await this.qmp?.execute('nbd-server-stop');
   }
 
-  /** Resolves when the VM goes on here, or stays paused as it was. */
+  /** Resumes the VM or leaves it paused, and resolves when the start has completed. */
   async settle(goesOn: boolean): Promise<void> {
     this.decision.make(goesOn);
     await this.started;
   }
 
-  /** What still waits gives up. */
+  /** Aborts anything that is still waiting and removes the sockets. */
   async close(): Promise<void> {
     this.end.abort();
     await this.started?.catch(() => {});

@@ -1,4 +1,7 @@
-/** The tunnel through which a guest of another cluster arrives. Until its last command everything in it can be taken back. */
+/**
+ * Target side of the tunnel through which a guest is migrated from another cluster. Everything it does can be
+ * rolled back until the final command.
+ */
 import { once } from 'node:events';
 import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -30,24 +33,27 @@ import { answerCommands } from './commands.ts';
 import { ArrivingVm, arrivalSockets, type Params } from './incoming-vm.ts';
 
 export interface TunnelRights {
-  /** May the caller put volumes there? Throws 'forbidden'. */
+  /** Throws 'forbidden' unless the caller may create volumes on the storage. */
   demandStorage(storage: string): void;
-  /** May the caller make a guest like this? Throws 'forbidden'. */
+  /** Throws 'forbidden' unless the caller may create a guest with this config. */
   demandConfig(properties: ConfigProperties): void;
-  /** A ticket for a socket of the tunnel. */
+  /** Issues a ticket for one of the tunnel's sockets. */
   ticketFor(socket: string): string;
 }
 
-/** How long the other cluster may take to connect (ms): it does so as soon as it has its ticket. */
+/** Timeout for the source cluster to connect. It normally connects as soon as it has its ticket. */
 const patience = 60_000;
-/** Version of the protocol, and how many versions before it are understood. */
+/** Protocol version (`api`) and the number of earlier versions that are also supported (`age`). */
 const version = { api: 2, age: 0 };
 
 export const tunnelSocket = (paths: DataPaths, vmid: number): string =>
   join(paths.qemuRun, `${vmid}.mtunnel`);
 const importSocket = (paths: DataPaths, vmid: number): string => join(paths.qemuRun, `${vmid}.storage`);
 
-/** The socket to which a ticket for this name leads; undefined: none of a tunnel. */
+/**
+ * Resolves the socket name in a ticket to its local path. Returns undefined if the name is not a tunnel
+ * socket.
+ */
 export function socketBehind(paths: DataPaths, vmid: number, name: string): string | undefined {
   if (name === tunnelSocket(paths, vmid) || name === importSocket(paths, vmid)) return name;
   return Object.values(arrivalSockets(paths, vmid)).find((one) => one.name === name)?.path;
@@ -58,7 +64,7 @@ export async function untilTunnelListens(paths: DataPaths, vmid: number, tries =
     await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
-/** The VMID is reserved by a locked, empty configuration. */
+/** Receives a guest through the tunnel. The VMID must already be reserved with an empty, locked config. */
 export async function receiveFromCluster(
   services: GuestServices,
   kind: GuestKind,
@@ -113,7 +119,7 @@ class ArrivalTunnel {
   private isOver = false;
   private isSettled = false;
   private import: Import | undefined;
-  /** Of a virtual machine that comes while it runs. */
+  /** Set during the live migration of a VM. */
   private vm: ArrivingVm | undefined;
   private readonly volumes = new Set<string>();
 
@@ -170,7 +176,7 @@ class ArrivalTunnel {
         await this.vm?.close();
         return {};
       case 'unlock':
-        // Whoever has not said 'resume' has sent a paused one.
+        // If the source has not sent 'resume' by now, the VM was paused and stays paused.
         await this.settle(false);
         await changeFile(this.services, this.vmid, this.task.user, unlocked);
         this.hasArrived = true;
@@ -193,7 +199,7 @@ class ArrivalTunnel {
     throw new Error(`unknown command '${command}' given`);
   }
 
-  /** From here on the other cluster has given the VM up. */
+  /** Commits a live migration. From here on, the source cluster has given up the VM. */
   private async settle(goesOn: boolean): Promise<void> {
     if (!this.vm || this.isSettled) return;
     await this.vm.settle(goesOn);
@@ -202,7 +208,10 @@ class ArrivalTunnel {
     this.hasArrived = true;
   }
 
-  /** An empty disk for the contents of one that is in use. `drive`: its options, as Proxmox VE has them in memory. */
+  /**
+   * Allocates an empty volume as the mirror target for a disk in use. `drive` holds the disk's options in the
+   * parsed form that Proxmox VE uses internally.
+   */
   private async placeDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<Params> {
     const { services, kind, vmid, task } = this;
     this.demandPlace(storage);
@@ -278,7 +287,7 @@ class ArrivalTunnel {
     }
     this.rights.demandConfig(own);
     const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
-    // By this lock the undo knows that the guest is not complete.
+    // The lock tells the undo step that the guest is incomplete.
     await writeGuest(services.store, guest, newConfigFile({ ...own, lock: 'create' }), task.user);
     if (typeof firewall === 'string' && firewall !== '')
       await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });

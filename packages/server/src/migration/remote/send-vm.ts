@@ -1,6 +1,6 @@
 /**
- * A VM that moves to another cluster while it runs: its disks and its memory go to a QEMU that waits there, through sockets at both ends of the
- * tunnel. The commands are those of Proxmox VE.
+ * Source side of a live VM migration to another cluster. Disks and memory are sent to the waiting QEMU
+ * through sockets at both ends of the tunnel. The tunnel commands are the same as in Proxmox VE.
  */
 import { once } from 'node:events';
 import { chownSync, rmSync } from 'node:fs';
@@ -18,12 +18,12 @@ import { type Destination, prepareSending, sendRunningGuest } from '../qemu/send
 import { endDeparted, settleDeparture } from '../source-cleanup.ts';
 import { type Sending, sendVolumes, storageFor } from './send-volumes.ts';
 
-/** Milliseconds that the VM may stand still at the end, as far as QEMU can tell beforehand. */
+/** Target for the final pause of the migration. QEMU can only estimate this in advance. */
 const downtime = 100;
 
-/** What the other cluster has made of a disk. */
+/** A disk that the target cluster has allocated. */
 interface PlacedDisk {
-  /** Its value in the configuration there. */
+  /** The drive value for the config on the target. */
   readonly drivestr: string;
   readonly volid: string;
 }
@@ -38,7 +38,10 @@ export interface MovingVm {
   readonly disks: ReadonlyMap<string, PlacedDisk>;
 }
 
-/** Lets the other cluster make empty disks of the same sizes for those in use. Unused ones are sent as they are. */
+/**
+ * Asks the target cluster to allocate an empty disk of the same size for each disk in use. Unused disks are
+ * copied offline.
+ */
 export async function placeDisks(sending: Sending, file: GuestConfigFile): Promise<MovingVm> {
   const { services, kind, tunnel, options } = sending;
   const inUse = kind.disksOf(file.properties);
@@ -76,7 +79,10 @@ function placeOfDrive(key: string): { readonly interface: string; readonly index
   return { interface: bus, index: Number(index) };
 }
 
-/** Resolves when the VM runs there. Until then it is this node's, and goes on here when something fails. */
+/**
+ * Migrates the VM and resolves once it is running on the target. Until then this node owns the VM and resumes
+ * it on failure.
+ */
 export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: boolean): Promise<void> {
   const { services, options, tunnel, task } = sending;
   const { vmid, rateLimit } = options;
@@ -108,7 +114,7 @@ export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: b
     };
     await withQmp(services, vmid, async (qmp) => {
       const sending = { rateLimit, downtime };
-      // The tunnel is encrypted.
+      // No TLS is needed because the tunnel is already encrypted.
       await prepareSending(qmp, undefined, sending);
       await sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);
     });
@@ -135,14 +141,17 @@ function startParams(
   };
 }
 
-/** `nbd:unix:SOCKET:exportname=NAME` */
+/** Parses a URI of the form `nbd:unix:SOCKET:exportname=NAME`. */
 function exportOf(uri: string): { readonly socket: string; readonly name: string } {
   const [, socket, name] = /^nbd:unix:(.+):exportname=(.+)$/.exec(uri) ?? [];
   if (socket === undefined || name === undefined) throw new Error(`unexpected address of a disk: ${uri}`);
   return { socket, name };
 }
 
-/** A socket of this node for QEMU, whose connections end at a socket of the other cluster. Gives its end. */
+/**
+ * Opens a local socket for QEMU and forwards its connections to a socket in the target cluster. Returns a
+ * function that stops forwarding.
+ */
 async function forward(
   { cluster, socketPath, tunnel }: Sending,
   path: string,
@@ -156,12 +165,13 @@ async function forward(
       const { ticket } = await tunnel.run<{ ticket: string }>('ticket', { path: socket });
       const remote = await cluster.connect(socketPath, { ticket, socket });
       open.add(remote);
-      // What QEMU has written last may still be on its way when it closes: the other side says when it has all.
+      // Do not end the remote stream when QEMU closes, because data may still be in flight. The target
+      // signals when it has received everything.
       local.pipe(remote, { end: false });
       remote.pipe(local);
       remote.on('close', () => local.destroy());
     };
-    // QEMU notices that its connection is gone.
+    // On failure, close the local socket so that QEMU notices.
     connect().catch(() => local.destroy());
   });
   server.listen(path);
@@ -176,8 +186,9 @@ async function forward(
 }
 
 /**
- * All of the VM is there, and it stands still on both sides. Once the other side was told to let it go on, only its answer says whether it does:
- * without one, the VM stays as it is here, since two copies of it would be worse than none.
+ * Hands the fully transferred VM, which is paused on both sides, over to the target. Once the command is
+ * sent, only the response shows whether the VM is running there. Without a response the VM stays paused here,
+ * because two running copies would be worse than none.
  */
 async function letGoOn({ services, options, tunnel, task }: Sending, wasPaused: boolean): Promise<void> {
   const { vmid } = options;

@@ -1,4 +1,4 @@
-/** What a guest that moves to another cluster takes along, and its volumes on their way. */
+/** Defines the options of a migration to another cluster and transfers the guest's volumes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -18,15 +18,21 @@ export interface RemoteMigration {
   readonly endpoint: EndpointOptions;
   readonly reach: Reach;
   readonly targetVmid: number;
-  /** Names there by names here; `*`: all others. Empty: the same names. */
+  /**
+   * Maps local names to names on the target. The key `*` matches all other names, and an empty map keeps the
+   * names unchanged.
+   */
   readonly storages: ReadonlyMap<string, string>;
   readonly bridges: ReadonlyMap<string, string>;
   readonly remove: boolean;
-  /** A virtual machine may move while it runs. */
+  /** Allows live migration of a running VM. */
   readonly online: boolean;
-  /** Seconds that a running container gets to shut down; undefined: it may not run. */
+  /**
+   * Time in seconds that a running container gets to shut down. If undefined, the container must already be
+   * stopped.
+   */
   readonly restartWithin: number | undefined;
-  /** Bytes a second. */
+  /** Rate limit in bytes per second. */
   readonly rateLimit: number | undefined;
 }
 
@@ -51,7 +57,7 @@ export function volumesOf(
   });
 }
 
-/** The configuration without its lock, snapshots and what lies in its disc drives. */
+/** Returns the config without its lock and snapshots, and with all CD-ROM drives emptied. */
 export function withoutDiscs(kind: GuestKind, file: GuestConfigFile): GuestConfigFile {
   const own = Object.entries(file.properties).flatMap(([key, text]) => {
     if (['lock', 'parent', 'vmstate'].includes(key)) return [];
@@ -61,7 +67,7 @@ export function withoutDiscs(kind: GuestKind, file: GuestConfigFile): GuestConfi
   return newConfigFile(Object.fromEntries(own));
 }
 
-/** Sends all volumes except those of the keys in `without`. Gives the configuration as the other cluster is to have it. */
+/** Sends all volumes except those whose keys are in `without`. Returns the config for the target cluster. */
 export async function sendVolumes(
   sending: Sending,
   file: GuestConfigFile,
@@ -74,7 +80,7 @@ export async function sendVolumes(
   return placed;
 }
 
-/** Where a volume of this storage goes. Throws 'parameter' when nobody has said so. */
+/** Returns the target storage for a source storage. Throws 'parameter' if no mapping covers it. */
 export function storageFor({ storages }: RemoteMigration, storage: string): string {
   const target = storages.get(storage) ?? storages.get('*');
   if (target !== undefined) return target;
@@ -116,7 +122,7 @@ async function sendOne(sending: Sending, volid: string): Promise<string> {
     const [format = 'raw+size'] = formats;
     await sendVolume(services, { volid, format }, sink, task);
     for (;;) {
-      // The connection stays until all has been read at its end.
+      // Keep the connection open until the target has read all the data.
       const state = await tunnel.run<{ status: string; volid?: string; msg?: string }>('query-disk-import');
       if (state.status === 'complete' && state.volid !== undefined) {
         task.log(msg('migration.copied')`copied '${volid}'`);

@@ -1,4 +1,7 @@
-/** A guest that moves to another cluster: its volumes, then its configuration. Here it stays as it is until all is there. */
+/**
+ * Migrates a guest to another cluster by sending its volumes and then its config. The local guest is kept
+ * until the transfer is complete.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
@@ -22,7 +25,7 @@ import { RemoteCluster } from './endpoint.ts';
 import { placeDisks, sendVm } from './send-vm.ts';
 import { type RemoteMigration, type Sending, sendVolumes, volumesOf } from './send-volumes.ts';
 
-/** Throws what forbids it. */
+/** Throws if the guest cannot be migrated to another cluster. */
 export function demandRemotelyMovable(
   { store, paths, settings }: GuestServices,
   kind: GuestKind,

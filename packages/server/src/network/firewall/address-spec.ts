@@ -1,9 +1,14 @@
-/** The sources and destinations of rules: addresses, aliases, sets. */
+/**
+ * Parses the source and destination fields of firewall rules, which contain addresses, aliases or IP sets.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type AddressRange, parseAddress } from './address.ts';
 
-/** `dc` is the datacenter's document, `guest` the guest's own; without a scope the guest's own comes first. */
+/**
+ * Where a name is defined: `dc` is the datacenter's firewall config and `guest` the guest's. An unscoped name
+ * is looked up in the guest's config first.
+ */
 export type Scope = 'dc' | 'guest';
 
 export type AddressPart =
@@ -12,7 +17,10 @@ export type AddressPart =
 
 const namePattern = /^(?:(dc|guest)\/)?([A-Za-z][\w-]+)$/;
 
-/** The parts of `192.0.2.1,198.51.100.0/24`, `dc/office` or `+guest/blocked`. Throws an Error for anything else. */
+/**
+ * Splits a value such as `192.0.2.1,198.51.100.0/24`, `dc/office` or `+guest/blocked` into its parts. Throws
+ * on invalid input.
+ */
 export function splitAddresses(text: string): AddressPart[] {
   const parts = text.split(',').map(parsePart);
   if (parts.length > 1 && parts.some((part) => part.kind === 'ipset')) {
@@ -42,7 +50,7 @@ function parsePart(text: string): AddressPart {
   return { kind: isSet ? 'ipset' : 'alias', scope: scope as Scope | undefined, name };
 }
 
-/** The address, or the name of an alias, of an entry in a set. Throws an Error for anything else. */
+/** Parses an IP set entry, which is an address, a network or an alias. Throws on anything else. */
 export function parseSetAddress(text: string): AddressPart {
   const part = parsePart(text);
   if (part.kind === 'ipset' || (text.includes('-') && part.kind === 'range')) {

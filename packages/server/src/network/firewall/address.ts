@@ -1,9 +1,9 @@
-/** Addresses, networks and ranges of both families as numbers, and sets of them with exceptions. */
+/** Numeric representation of IPv4 and IPv6 addresses, networks and ranges, and of IP sets with exclusions. */
 import { isIpv4, isIpv6 } from '@ryokan/api/schema/formats.ts';
 
 export type Family = 4 | 6;
 
-/** First and last address. */
+/** An inclusive range of addresses. */
 export interface AddressRange {
   readonly family: Family;
   readonly first: bigint;
@@ -12,7 +12,10 @@ export interface AddressRange {
 
 const bits = (family: Family): number => (family === 4 ? 32 : 128);
 
-/** Parses `10.0.0.1`, `10.0.0.0/8`, `10.0.0.1-10.0.0.9` and the same of IPv6; undefined for anything else. */
+/**
+ * Parses `10.0.0.1`, `10.0.0.0/8`, `10.0.0.1-10.0.0.9` or their IPv6 equivalents. Returns undefined for
+ * invalid input.
+ */
 export function parseAddress(text: string): AddressRange | undefined {
   const [from = '', to, more] = text.split('-');
   if (more !== undefined) return undefined;
@@ -46,7 +49,7 @@ function parseIpv6(text: string): bigint {
   return [...before, ...zeros, ...after].reduce((sum, group) => sum * 65_536n + BigInt(group), 0n);
 }
 
-/** The 16-bit groups of one side of `::`, with a tail in IPv4's notation as two of them. */
+/** Parses the 16-bit groups on one side of `::`. A trailing IPv4 address yields two groups. */
 function groups(text: string): number[] {
   if (text === '') return [];
   return text.split(':').flatMap((group) => {
@@ -59,7 +62,7 @@ function groups(text: string): number[] {
 function formatSingle(family: Family, value: bigint): string {
   if (family === 4) return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 255n).join('.');
   const parts = Array.from({ length: 8 }, (_, i) => ((value >> BigInt(112 - 16 * i)) & 0xffffn).toString(16));
-  // The longest run of zeros is shortened; RFC 5952.
+  // Compress the longest run of zero groups (RFC 5952).
   let [start, length] = [0, 0];
   for (let from = 0; from < 8; from++) {
     let to = from;
@@ -70,7 +73,7 @@ function formatSingle(family: Family, value: bigint): string {
   return `${parts.slice(0, start).join(':')}::${parts.slice(start + length).join(':')}`;
 }
 
-/** Shortest notation that nft takes: an address, a network, or a range. */
+/** Formats a range in the shortest form that nft accepts, as an address, a CIDR network or a range. */
 export function formatRange({ family, first, last }: AddressRange): string {
   if (first === last) return formatSingle(family, first);
   const size = last - first + 1n;
@@ -79,15 +82,15 @@ export function formatRange({ family, first, last }: AddressRange): string {
   return `${formatSingle(family, first)}/${bits(family) - (size.toString(2).length - 1)}`;
 }
 
-/** An entry of a set: what it covers, and whether that is taken out of the set. */
+/** An IP set entry. If `nomatch` is true, the range is excluded from the set. */
 export interface SetEntry {
   readonly range: AddressRange;
   readonly nomatch: boolean;
 }
 
 /**
- * The addresses that a set with exceptions really holds, of one family, as ranges in order without overlap. The most
- * specific entry that covers an address decides, as in the kernel's sets of kind hash:net; of two equal ones `nomatch`.
+ * Resolves an IP set with exclusions to sorted, non-overlapping ranges of one family. As in the kernel's
+ * hash:net sets, the most specific entry that covers an address decides. `nomatch` wins a tie.
  */
 export function effectiveRanges(entries: readonly SetEntry[], family: Family): AddressRange[] {
   const size = ({ range }: SetEntry) => range.last - range.first;
@@ -123,7 +126,7 @@ function joined(ranges: readonly AddressRange[]): AddressRange[] {
   return result;
 }
 
-/** The link-local address that a network device derives from its MAC address (RFC 4291, appendix A). */
+/** Returns the IPv6 link-local address derived from a MAC address (RFC 4291, appendix A). */
 export function linkLocalAddress(mac: string): string {
   const octets = mac.split(':').map((octet) => Number.parseInt(octet, 16));
   const [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0] = octets;

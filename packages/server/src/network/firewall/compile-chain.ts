@@ -1,49 +1,58 @@
-/** What chains of guests and of the node have in common: options, rules, log, policy. Pure. */
+/** Pure functions that compile the options, rules, logging and policy shared by guest and node chains. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Direction, type Names, ruleMatches } from './compile-rule.ts';
 import { entries, entryLines, type FirewallDocument, sections, validEntries } from './document.ts';
 import { logLevels, type Rule, type Verdict, verdicts } from './rule.ts';
 
-/** What of the whole input a chain needs. */
+/** The part of the compiler input that a single chain needs. */
 export interface ChainInput {
   readonly cluster: FirewallDocument;
-  /** NFLOG group that logged packets go to; packet-log.ts listens there. */
+  /** NFLOG group for logged packets. packet-log.ts listens on it. */
   readonly logGroup: number;
-  /** Called with each rule and option that is skipped, and the reason. */
+  /** Called with the reason whenever a rule or option is skipped. */
   readonly report?: ((problem: AnyText) => void) | undefined;
 }
 
-/** One chain: whose packets it decides about. */
+/** Describes a chain and the traffic that it filters. */
 export interface ChainPlace {
   readonly direction: Direction;
-  /** Its name, as the log shows it. */
+  /** Chain name as shown in the log. */
   readonly name: string;
-  /** 0: the node itself. */
+  /** VMID of the guest, or 0 for the node itself. */
   readonly vmid: number;
-  /** What REJECT becomes here. */
+  /** nft statement that implements REJECT in this chain. */
   readonly refuse: string;
-  /** Match for a rule's interface (`''`: none needed); undefined when the rule is not for this chain. */
+  /**
+   * Returns the match expression for a rule's interface, `''` if none is needed, or undefined if the rule
+   * does not apply to this chain.
+   */
   interfaceMatch(iface: string): string | undefined;
 }
 
-/** Values of [OPTIONS] by name; the last one counts. */
+/** Returns the [OPTIONS] values by name. If an option is repeated, the last value wins. */
 export function optionsOf(document: FirewallDocument): Record<string, string> {
   return Object.fromEntries(entries(document, 'options').map(({ key, value }) => [key, value]));
 }
 
-/** A number above 1 is a time: what clients store who switch on in two steps. */
+/**
+ * Parses a boolean option. Numbers above 1 count as true, because clients that enable the firewall in two
+ * steps store a timestamp.
+ */
 export const isOn = (value: string | undefined, fallback: boolean): boolean =>
   value === undefined ? fallback : /^(0*[1-9]\d*|on|yes|true)$/i.test(value);
 
-/** The switch of the datacenter or of a guest: without it no rule holds there. */
+/**
+ * Returns the `enable` option of the datacenter or a guest. If it is off, none of the rules at that level
+ * apply.
+ */
 export function isEnabled(document: FirewallDocument): boolean {
   return isOn(optionsOf(document).enable, false);
 }
 
 /**
- * The statements of a document's rules for one chain. A rule that has no meaning, such as one with an unknown alias, is
- * skipped and reported; the others take effect. `where` names the document for reports.
+ * Compiles a document's rules for one chain. An invalid rule, such as one with an unknown alias, is skipped
+ * and reported, and the other rules still apply. `where` identifies the document in reports.
  */
 export function ruleStatements(
   input: ChainInput,
@@ -61,7 +70,7 @@ export function ruleStatements(
   });
 }
 
-/** A group knows only the datacenter's names. */
+/** Compiles a security group's rules, which can refer only to datacenter aliases and IP sets. */
 function groupStatements(
   input: ChainInput,
   place: ChainPlace,
@@ -107,13 +116,16 @@ function oneRule(
 }
 
 export interface Policy {
-  /** The option as it is configured. */
+  /** Raw value of the policy option. */
   readonly configured: string | undefined;
   readonly fallback: Verdict;
   readonly log: string | undefined;
 }
 
-/** The statement for packets that match no rule. An unknown policy is reported, and the default takes its place. */
+/**
+ * Returns the statements for packets that match no rule. An unknown policy is reported and replaced by the
+ * default.
+ */
 export function policyStatements(
   input: ChainInput,
   place: ChainPlace,
@@ -140,10 +152,13 @@ export function verdict(place: ChainPlace, action: string): string {
   return action === 'ACCEPT' ? 'accept' : action === 'REJECT' ? place.refuse : 'drop';
 }
 
-/** Levels by the numbers of syslog; `nolog` is none. */
+/** Returns the syslog number of a log level. `nolog` is not a syslog level. */
 const levelNumber = (level: string): number => (logLevels as readonly string[]).indexOf(level);
 
-/** `:100:6:tap100i0-in: DROP: ` in front of a packet says whose it was, how it is to be logged, where and why. */
+/**
+ * Returns the log statement for a match, if logging is enabled. The log prefix, such as
+ * `:100:6:tap100i0-in: DROP: `, contains the VMID, log level, chain and reason.
+ */
 export function logStatement(
   input: ChainInput,
   { vmid, name }: Pick<ChainPlace, 'vmid' | 'name'>,
@@ -158,7 +173,7 @@ export function logStatement(
   ];
 }
 
-/** The datacenter's `log_ratelimit`: `enable=1,rate=1/second,burst=5` unless it says otherwise. */
+/** Compiles the datacenter's `log_ratelimit` option, which defaults to `enable=1,rate=1/second,burst=5`. */
 function rateLimit(cluster: FirewallDocument): string {
   const text = optionsOf(cluster).log_ratelimit ?? '1';
   const value = (key: string) => new RegExp(`(?:^|,)${key}=([^,]+)`).exec(text)?.[1];

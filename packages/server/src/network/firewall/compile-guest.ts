@@ -1,8 +1,9 @@
 /**
- * The chains of one network device of a guest. Pure.
+ * Pure functions that compile the chains of one guest network device.
  *
- * `-out` is what the guest sends, `-in` what it gets. In both, in this order: forged senders, DHCP, neighbour
- * discovery, ARP, known connections, the datacenter's blacklist, the guest's rules, its policy.
+ * `-out` filters packets that the guest sends, and `-in` packets that it receives. The checks run in this
+ * order: anti-spoofing, DHCP, neighbor discovery, ARP, established connections, the datacenter's blacklist,
+ * the guest's rules and its policy.
  */
 import { effectiveRanges, type Family, formatRange, linkLocalAddress, parseAddress } from './address.ts';
 import {
@@ -16,13 +17,13 @@ import {
 import { blacklisted, braces, type Names, setRanges } from './compile-rule.ts';
 import { type FirewallDocument, sections } from './document.ts';
 
-/** A network device that rules hold for. */
+/** A network device that the firewall applies to. */
 export interface FirewallNetDevice {
-  /** `net0` */
+  /** Config key, such as `net0`. */
   readonly key: string;
   readonly ifname: string;
   readonly mac: string;
-  /** Addresses that the configuration gives the guest here: its senders with `ipfilter`. */
+  /** Addresses that the guest config assigns to this device. `ipfilter` allows them as source addresses. */
   readonly addresses?: readonly string[] | undefined;
 }
 
@@ -32,18 +33,22 @@ export interface FirewallGuest {
   readonly netDevices: readonly FirewallNetDevice[];
 }
 
-/** What the kernel can do on a bridge; kernel-features.ts finds it out. */
+/** The kernel's bridge filtering capabilities, as detected by kernel-features.ts. */
 export interface BridgeFeatures {
   /**
-   * How packets of known connections are told: by the kernel's connection tracking for bridges (nf_conntrack_bridge),
-   * or by marks that br_netfilter's way through the tables of IP lets a second table set.
+   * How established connections are recognized. `bridge` uses bridge connection tracking
+   * (nf_conntrack_bridge). `marks` relies on br_netfilter passing packets through the IP hooks, where a
+   * second table marks them.
    */
   readonly tracking: 'bridge' | 'marks';
-  /** The kernel can refuse packets on a bridge (nft_reject_bridge), where that is possible: on what a guest sends. */
+  /**
+   * True if the kernel can reject packets on a bridge (nft_reject_bridge). This works only for packets that a
+   * guest sends.
+   */
   readonly reject: boolean;
 }
 
-/** Marks of packets, in bits that hardly anybody uses. */
+/** Packet marks, using bits that other software rarely uses. */
 export const knownMark = '0x10000000';
 export const invalidMark = '0x20000000';
 
@@ -54,7 +59,7 @@ const known: Readonly<Record<BridgeFeatures['tracking'], readonly string[]>> = {
   marks: [`meta mark & ${knownMark} != 0 accept`, `meta mark & ${invalidMark} != 0 drop`],
 };
 
-/** Statements of one chain of a network device. */
+/** Returns the statements of a network device's chain for one direction. */
 export function netDeviceStatements(
   input: ChainInput & BridgeFeatures,
   guest: FirewallGuest,
@@ -69,7 +74,8 @@ export function netDeviceStatements(
     direction,
     name: `${netDevice.ifname}-${direction}`,
     vmid: guest.vmid,
-    // The kernel refuses on a bridge only what comes in from a port; elsewhere refusing is dropping.
+    // On a bridge the kernel can reject only packets arriving from a port. Otherwise REJECT falls back to
+    // drop.
     refuse: out && input.reject ? 'jump refuse' : 'drop',
     interfaceMatch: (iface) => (iface === netDevice.key ? '' : undefined),
   };
@@ -97,7 +103,10 @@ export function netDeviceStatements(
   ];
 }
 
-/** On unless switched off. Without `ebtables` it holds for packets of IP only. */
+/**
+ * Returns the MAC filter rules, which are enabled by default. With `ebtables` off, they apply only to IP
+ * packets.
+ */
 function macFilter(options: Record<string, string>, { mac }: FirewallNetDevice, layer2: boolean): string[] {
   if (!isOn(options.macfilter, true)) return [];
   const forged = `ether saddr != ${mac.toLowerCase()} drop`;
@@ -105,7 +114,10 @@ function macFilter(options: Record<string, string>, { mac }: FirewallNetDevice, 
   return [forged, `meta protocol arp arp saddr ether != ${mac.toLowerCase()} drop`];
 }
 
-/** On unless switched off, as in Proxmox VE (whose reference says otherwise). */
+/**
+ * Returns the rules that allow DHCP. Enabled by default, as in Proxmox VE, although its documentation says
+ * otherwise.
+ */
 function dhcp(options: Record<string, string>, out: boolean): string[] {
   if (!isOn(options.dhcp, true)) return [];
   const ports = (client: number, server: number) =>
@@ -113,7 +125,10 @@ function dhcp(options: Record<string, string>, out: boolean): string[] {
   return [`meta protocol ip ${ports(68, 67)} accept`, `meta protocol ip6 ${ports(546, 547)} accept`];
 }
 
-/** On unless switched off; what a router announces passes to the guest always, from it with `radv`. */
+/**
+ * Returns the rules that allow neighbor discovery, which is enabled by default. The guest may receive router
+ * advertisements, but may send them only with `radv`.
+ */
 function neighbours(options: Record<string, string>, out: boolean): string[] {
   if (!isOn(options.ndp, true)) return [];
   const types = ['nd-router-solicit', 'nd-neighbor-solicit', 'nd-neighbor-advert'];
@@ -121,7 +136,10 @@ function neighbours(options: Record<string, string>, out: boolean): string[] {
   return [`meta protocol ip6 icmpv6 type { ${types.join(', ')} } accept`];
 }
 
-/** Holds with the option, or where the guest has the IP set `ipfilter-netN`. */
+/**
+ * Returns the source address filter, which applies if `ipfilter` is on or the guest has an IP set named
+ * `ipfilter-netN`.
+ */
 function ipFilter(
   options: Record<string, string>,
   netDevice: FirewallNetDevice,
@@ -140,7 +158,7 @@ function ipFilter(
     const all = [...own, ...listed.map((range) => ({ range, nomatch: false }))];
     return braces(effectiveRanges(all, family).map(formatRange));
   };
-  // Without an address yet a guest asks from the unspecified one.
+  // A guest that has no address yet sends requests from the unspecified address.
   const v4 = senders(4, '0.0.0.0');
   return [
     `meta protocol ip ip saddr != ${v4} drop`,

@@ -1,8 +1,8 @@
 /**
- * The node's own chains: what comes in for it, what it sends, what it routes. Pure.
+ * Pure functions that compile the node's input, output and forward chains.
  *
- * Nobody is to lock himself out: known connections go on, and the ways of administration (API, SSH, consoles) are open
- * to the networks around the node and to the IP set `management`, unless a rule that stands above says otherwise.
+ * To prevent lockouts, established connections are always accepted. The management ports (API, SSH, consoles)
+ * are open to the node's local networks and the `management` IP set, unless an earlier rule blocks them.
  */
 import { msg } from '@ryokan/api/text.ts';
 import { clientPort, peerPort } from '../../cluster/members-document.ts';
@@ -23,21 +23,21 @@ import { smurfs, synFlood, tcpFlags } from './host-protection.ts';
 import type { Verdict } from './rule.ts';
 
 export interface FirewallNode {
-  /** Path of its document, for errors. */
+  /** Path of the node's firewall config, used in error messages. */
   readonly path: string;
   readonly document: FirewallDocument;
   readonly apiPort: number;
-  /** Networks that the node is in itself: `192.0.2.0/24`. */
+  /** Networks that the node is attached to, such as `192.0.2.0/24`. */
   readonly localNetworks: readonly string[];
-  /** Bridges: what passes within one is no routing. */
+  /** Names of the node's bridges. Traffic within one bridge does not count as forwarded. */
   readonly bridges: readonly string[];
   /** The bridge on which the node serves DHCP and DNS. */
   readonly natBridge?: string | undefined;
-  /** The other members of the cluster, with the port of their API. */
+  /** The other cluster members and their API ports. */
   readonly peers?: readonly Peer[];
-  /** The network that the datacenter has for migrations: `192.0.2.0/24`. */
+  /** The datacenter's migration network, such as `192.0.2.0/24`. */
   readonly migrationNetwork?: string | undefined;
-  /** Those of the helpers in its options that the kernel has. */
+  /** Conntrack helpers from the node's options that the kernel supports. */
   readonly helpers?: readonly string[];
 }
 
@@ -46,20 +46,23 @@ export interface Peer {
   readonly port: number;
 }
 
-/** Do rules of the node itself hold? On with the datacenter's switch unless the node's own is off. */
+/**
+ * Returns true if the node's firewall is active. It follows the datacenter's `enable` option unless the node
+ * disables it.
+ */
 export function isNodeEnabled(cluster: FirewallDocument, node: FirewallDocument): boolean {
   return isEnabled(cluster) && isOn(optionsOf(node).enable, true);
 }
 
-/** As in Proxmox VE; migration/qemu/channel.ts listens there. */
+/** Same range as in Proxmox VE. migration/qemu/channel.ts listens on these ports. */
 const migrationPorts = '60000-60050';
 
-/** Ports of administration: the API, SSH, SPICE, VNC and migration. */
+/** Returns the management ports for the API, SSH, SPICE, VNC and migration. */
 export const managementPorts = (apiPort: number): string[] => [
   ...new Set([String(apiPort), '22', '3128', '5900-5999', migrationPorts]),
 ];
 
-/** The alias `local_network`, else the networks around the node. */
+/** Returns the ranges of the `local_network` alias if it is defined, otherwise the node's local networks. */
 function localRanges(
   cluster: FirewallDocument,
   node: Pick<FirewallNode, 'localNetworks'>,
@@ -73,7 +76,10 @@ function localRanges(
   return effectiveRanges(local, family);
 }
 
-/** Sources of administrators: the local networks and the IP set `management`. */
+/**
+ * Returns the source ranges that get management access, which are the local networks and the `management` IP
+ * set.
+ */
 export function managementRanges(
   cluster: FirewallDocument,
   node: Pick<FirewallNode, 'localNetworks'>,
@@ -91,7 +97,7 @@ export function managementRanges(
   );
 }
 
-/** The chains by name, each with its hook and statements. */
+/** Returns the node's chains by name, each with its hook and statements. */
 export function hostChains(input: ChainInput, node: FirewallNode): Record<string, string[]> {
   const { helpers = [] } = node;
   for (const name of namedHelpers(optionsOf(node.document)).filter((one) => !helpers.includes(one)))
@@ -146,8 +152,8 @@ function outbound(input: ChainInput, node: FirewallNode): string[] {
     'meta l4proto 2 accept',
     ...natServers(node, 'out'),
     ...rules(input, node, place),
-    // Whatever the policy, the node reaches the API, SSH and consoles in its own networks: its peers' as well as its
-    // own.
+    // Regardless of the policy, the node may connect to the management ports in its local networks, which
+    // includes its peers.
     ...([4, 6] as const).flatMap((family) => {
       const match = addressMatch('daddr', localRanges(input.cluster, node, family));
       return match === undefined
@@ -162,7 +168,8 @@ function routed(input: ChainInput, node: FirewallNode): string[] {
   const options = optionsOf(node.document);
   const place = placeOf('forward');
   return [
-    // With br_netfilter packets within a bridge come along here too; guests' own chains decide about those.
+    // With br_netfilter, traffic within a bridge also passes this hook. Leave that traffic to the guests'
+    // chains.
     ...node.bridges.map((bridge) => `iifname "${bridge}" oifname "${bridge}" accept`),
     knownConnections(options),
     ...rules(input, node, place),
@@ -180,7 +187,7 @@ const placeOf = (direction: Direction): ChainPlace => ({
 
 const namesOf = ({ cluster, report }: ChainInput): Names => ({ dc: cluster, report });
 
-/** The node's own rules first, so that they can make exceptions from the datacenter's. */
+/** Compiles the node's rules before the datacenter's, so that the node can override them. */
 const rules = (input: ChainInput, node: FirewallNode, place: ChainPlace): string[] => [
   ...ruleStatements(input, place, node.document, namesOf(input), node.path),
   ...ruleStatements(input, place, input.cluster, namesOf(input), 'firewall/cluster.fw'),
@@ -201,23 +208,26 @@ const knownConnections = (options: Record<string, string>): string =>
   `ct state vmap { established : accept, related : accept${isOn(options.nf_conntrack_allow_invalid, false) ? '' : ', invalid : drop'} }`;
 
 /**
- * The kernel does not know connections from before the first rule that asks for their state. Their next packet counts as new, and one that
- * comes in for a connection that the node has opened would be dropped until the node sends something: a node that only listens to etcd
- * would learn of no change.
+ * Accepts TCP connections that were established before connection tracking was active. Conntrack sees their
+ * next packet as new, so inbound packets on a connection that the node opened would be dropped until the node
+ * sends something. A node that only watches etcd would then miss all changes.
  */
 const olderConnections = 'ct state new tcp flags & (fin | syn | rst | ack) == ack accept';
 
-/** On unless switched off. */
+/** Returns the rules that allow neighbor discovery, which is enabled by default. */
 const neighbours = (options: Record<string, string>): string[] =>
   isOn(options.ndp, true)
     ? [
         'icmpv6 type { nd-router-solicit, nd-router-advert, nd-neighbor-solicit, nd-neighbor-advert } accept',
-        // Without these reports a switch that listens to them stops delivering neighbour solicitations.
+        // Without MLD reports, a switch that does MLD snooping stops delivering neighbor solicitations.
         'icmpv6 type { mld-listener-query, mld-listener-report, mld2-listener-report } accept',
       ]
     : [];
 
-/** No rule takes a node out of its cluster: the others reach its API and etcd and send it guests, and it does so with them. */
+/**
+ * Always allows API, etcd and migration traffic to and from peers, so that no rule can cut a node off from
+ * its cluster.
+ */
 function clusterTraffic(node: FirewallNode, direction: 'in' | 'out'): string[] {
   const { peers = [], apiPort, migrationNetwork } = node;
   const field = direction === 'in' ? 'saddr' : 'daddr';
@@ -235,7 +245,7 @@ function clusterTraffic(node: FirewallNode, direction: 'in' | 'out'): string[] {
   return [...toPeers, ...(fromMigration ? [`${fromMigration} tcp dport ${migrationPorts} accept`] : [])];
 }
 
-/** Guests on the NAT bridge have their addresses and names from the node. */
+/** Allows DHCP and DNS on the NAT bridge, where the node provides both to guests. */
 function natServers({ natBridge }: FirewallNode, direction: 'in' | 'out'): string[] {
   if (natBridge === undefined) return [];
   return direction === 'in'

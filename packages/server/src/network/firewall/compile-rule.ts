@@ -1,4 +1,4 @@
-/** One rule as nft statements of family bridge. Pure. */
+/** Pure functions that compile a single rule into nft match expressions. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import {
@@ -17,15 +17,17 @@ import { icmpFamily, invalid, parsePorts, type Rule } from './rule.ts';
 
 export type Direction = 'in' | 'out' | 'forward';
 
-/** Where the names in a rule are looked up: a security group knows only the datacenter's. */
+/**
+ * Documents in which a rule's aliases and IP sets are looked up. Security groups see only the datacenter's.
+ */
 export interface Names {
   readonly dc: FirewallDocument;
   readonly guest?: FirewallDocument | undefined;
-  /** Called with each member of an IP set that is skipped, and the reason. */
+  /** Called with the reason whenever an IP set member is skipped. */
   readonly report?: ((problem: AnyText) => void) | undefined;
 }
 
-/** Throws an Error when there is no such alias. */
+/** Resolves an alias to its address range. Throws if the alias does not exist. */
 function aliasRange(names: Names, scope: Scope | undefined, name: string): AddressRange {
   for (const document of documentsOf(names, scope)) {
     const alias = entries(document, 'aliases').find((one) => one.name.toLowerCase() === name.toLowerCase());
@@ -38,7 +40,10 @@ function aliasRange(names: Names, scope: Scope | undefined, name: string): Addre
   );
 }
 
-/** The addresses of an IP set in one family; members with an unknown alias are skipped. Throws an Error without the set. */
+/**
+ * Returns the addresses of an IP set in one family, skipping members with an unknown alias. Throws if the set
+ * does not exist.
+ */
 export function setRanges(
   names: Names,
   scope: Scope | undefined,
@@ -72,7 +77,7 @@ function rangeOf(names: Names, part: AddressPart): AddressRange {
   return aliasRange(names, part.scope, part.name);
 }
 
-/** Addresses of a source or destination in one family; empty when it has none there. */
+/** Resolves a rule's source or destination to its address ranges in one family. The result may be empty. */
 export function addressRanges(names: Names, text: string, family: Family): AddressRange[] {
   const parts = splitAddresses(text);
   const [first] = parts;
@@ -88,7 +93,7 @@ interface BlacklistInput {
   readonly report?: Names['report'];
 }
 
-/** Drops packets from the datacenter's IP set `blacklist`, where there is one. */
+/** Returns rules that drop packets from the datacenter's `blacklist` IP set, if it exists. */
 export function blacklisted({ cluster: dc, report }: BlacklistInput): string[] {
   if (sections(dc, 'ipset', 'blacklist').length === 0) return [];
   return ([4, 6] as const).flatMap((family) => {
@@ -97,7 +102,10 @@ export function blacklisted({ cluster: dc, report }: BlacklistInput): string[] {
   });
 }
 
-/** Packets from (`saddr`) or to these addresses of one family; undefined when there are none. */
+/**
+ * Returns a match for packets from (`saddr`) or to (`daddr`) the given ranges, which must be of one family.
+ * Returns undefined if `ranges` is empty.
+ */
 export function addressMatch(field: 'saddr' | 'daddr', ranges: readonly AddressRange[]): string | undefined {
   const [first] = ranges;
   if (!first) return undefined;
@@ -109,8 +117,8 @@ export const braces = (values: readonly string[]): string =>
   values.length === 1 ? (values[0] ?? '') : `{ ${values.join(', ')} }`;
 
 /**
- * The matches of a rule, each the beginning of an nft rule (`''`: every packet). None: it matches nothing, as a rule for
- * an empty IP set. Throws an Error for names that do not exist.
+ * Returns a rule's match expressions, one per resulting nft rule. `''` matches every packet. An empty array
+ * means that the rule matches nothing, as with an empty IP set. Throws on unknown names.
  */
 export function ruleMatches(rule: Rule, names: Names): string[] {
   const families = addressFamilies(rule, names);
@@ -138,7 +146,10 @@ const ownPart = (rule: Rule): Partial<MacroPart> => ({
   ...(rule['icmp-type'] === undefined ? {} : { icmpType: rule['icmp-type'] }),
 });
 
-/** One match for each family in which the rule's addresses exist; without addresses one for all. */
+/**
+ * Returns one match for each address family in which the rule's addresses exist. A rule without addresses
+ * yields a single match for all families.
+ */
 function addressFamilies(rule: Rule, names: Names): { family: Family | undefined; match: string }[] {
   const fields = (['source', 'dest'] as const).filter((field) => rule[field] !== undefined);
   if (fields.length === 0) return [{ family: undefined, match: '' }];

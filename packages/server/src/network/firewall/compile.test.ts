@@ -1,4 +1,7 @@
-/** Golden cases in test/fixtures/firewall: documents beside the ruleset that they give. RYOKAN_GOLDEN=write makes them anew. */
+/**
+ * The golden files in test/fixtures/firewall are firewall configs and their expected rulesets. Set
+ * RYOKAN_GOLDEN=write to regenerate them.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -69,7 +72,7 @@ test('a time as the datacenter’s switch means on', () => {
   expect(compiled({ cluster: on, guests: [guest(101, 'open.fw')] }).text).toContain('tap101i0-in');
 });
 
-/** The statements of a chain. */
+/** Extracts a chain's statements from a ruleset. */
 const chain = (text: string, name: string) =>
   new RegExp(`chain ${name} \\{\\n([\\s\\S]*?)\\n {2}\\}`).exec(text)?.[1] ?? '';
 

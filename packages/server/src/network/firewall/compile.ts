@@ -1,9 +1,11 @@
 /**
- * Firewall documents to an nftables ruleset. Pure; golden cases stand in test/fixtures/firewall.
+ * Pure compiler from firewall documents to an nftables ruleset. Golden files are in test/fixtures/firewall.
  *
- * Guests' network devices are filtered in family bridge, at the hooks prerouting and postrouting, so that packets from
- * and to the node itself are seen as well as those between guests. The node's own packets are filtered in family inet.
- * A line or rule that has no meaning is skipped and reported; all others take effect, as in Proxmox VE.
+ * Guest traffic is filtered in the bridge family at the prerouting and postrouting hooks, which see traffic
+ * between guests as well as traffic to and from the node. The node's own traffic is filtered in the inet
+ * family.
+ *
+ * As in Proxmox VE, invalid lines and rules are skipped and reported, and all others take effect.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type ChainInput, isEnabled } from './compile-chain.ts';
@@ -20,27 +22,27 @@ import { helperObjects } from './connection-helpers.ts';
 import { documentProblems, type FirewallDocument } from './document.ts';
 
 export interface FirewallInput extends ChainInput, BridgeFeatures {
-  /** Name of the tables; a node's own. */
+  /** Name of the nftables tables. Each node has its own. */
   readonly table: string;
   readonly guests: readonly FirewallGuest[];
   readonly node?: FirewallNode | undefined;
 }
 
-/** A line, a rule or an option that was skipped. */
+/** A line, rule or option that was skipped. */
 export interface CompileProblem {
-  /** VMID whose rules are concerned; 0 is the node itself, and the datacenter. */
+  /** VMID of the affected guest, or 0 for the node and the datacenter. */
   readonly vmid: number;
-  /** Names the document, the line or rule, and the reason. */
+  /** Message that names the document, the line or rule, and the reason. */
   readonly text: AnyText;
 }
 
 export interface CompiledFirewall {
-  /** One transaction for `nft -f`: the old tables go, the new ones come, and no packet passes in between. */
+  /** Script for `nft -f` that replaces the tables in one transaction, so that no packet passes unfiltered. */
   readonly text: string;
   readonly problems: readonly CompileProblem[];
 }
 
-/** Text that removes the node's tables, whether they are there or not. */
+/** Returns an nft script that deletes the node's tables and also succeeds if they do not exist. */
 export function removalText(table: string): string {
   return ['bridge', 'inet']
     .map((family) => `table ${family} ${table} {}\ndelete table ${family} ${table}\n`)
@@ -91,7 +93,7 @@ class Compiler {
     this.#inet = hostChains({ ...this.input, report: this.#reporter(0) }, node);
   }
 
-  /** Lines that are not understood. */
+  /** Reports the lines of a document that could not be parsed. */
   reportLines(vmid: number, path: string, document: FirewallDocument): void {
     const report = this.#reporter(vmid);
     for (const { line, text } of documentProblems(document))
@@ -115,7 +117,10 @@ class Compiler {
     ].join('\n');
   }
 
-  /** Where packets go into the chains: behind br_netfilter, which works at priority 0. */
+  /**
+   * Returns the base chains that dispatch packets to the per-device chains. They run after br_netfilter,
+   * which has priority 0.
+   */
   #entrances(): Chains {
     const verdicts = (direction: 'in' | 'out') =>
       this.#netDevices.map(({ ifname }) => `"${ifname}" : jump ${ifname}-${direction}`).join(', ');
@@ -131,7 +136,9 @@ class Compiler {
     };
   }
 
-  /** One rule may stand in several chains. */
+  /**
+   * Returns a report function that skips duplicates, because one rule can be compiled into several chains.
+   */
   #reporter(vmid: number): (text: AnyText) => void {
     return (text) => {
       if (!this.problems.some((one) => one.vmid === vmid && String(one.text) === String(text)))

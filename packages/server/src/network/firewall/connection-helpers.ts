@@ -1,12 +1,13 @@
 /**
- * Helpers of the kernel's connection tracking (option nf_conntrack_helpers): they read in a connection which others it agrees upon,
- * such as those for the data of FTP. These count as related then, and pass. Pure but for `usableHelpers`.
+ * Configures conntrack helpers (option nf_conntrack_helpers). A helper inspects a connection for secondary
+ * connections that it negotiates, such as FTP data connections, and marks them as related so that they are
+ * accepted. All functions except `usableHelpers` are pure.
  */
 import { nftAccepts } from './kernel-features.ts';
 
 type Protocol = 'tcp' | 'udp';
 
-/** Where the connections that a helper reads begin. */
+/** Protocol and destination port of the connections that each helper inspects. */
 const helpers: Readonly<Record<string, readonly [Protocol, port: number]>> = {
   amanda: ['udp', 10_080],
   ftp: ['tcp', 21],
@@ -19,17 +20,20 @@ const helpers: Readonly<Record<string, readonly [Protocol, port: number]>> = {
   tftp: ['udp', 69],
 };
 
-/** Known names in the option. */
+/** Returns the known helper names listed in the option. */
 export const namedHelpers = (options: Readonly<Record<string, string>>): string[] =>
   (options.nf_conntrack_helpers ?? '').split(/[,; ]+/).filter((name) => Object.hasOwn(helpers, name));
 
 const protocolOf = (name: string): Protocol => helpers[name]?.[0] ?? 'tcp';
 
-/** Declarations in the table of the chains. */
+/** Returns the `ct helper` declarations for the table that contains the chains. */
 export const helperObjects = (names: readonly string[]): string[] =>
   names.map((name) => `ct helper ${name} { type "${name}" protocol ${protocolOf(name)}; }`);
 
-/** A connection gets its helper with its first packet, from elsewhere or from the node itself. */
+/**
+ * Returns the chains that assign a helper on the first packet of an incoming or locally originated
+ * connection.
+ */
 export function helperChains(names: readonly string[]): Record<string, string[]> {
   if (names.length === 0) return {};
   const statements = names.map(
@@ -43,7 +47,7 @@ export function helperChains(names: readonly string[]): Record<string, string[]>
   );
 }
 
-/** Those that this kernel has; asking loads their modules. */
+/** Returns the helpers that the kernel supports. Probing loads their modules. */
 export async function usableHelpers(names: readonly string[], accepts = nftAccepts): Promise<string[]> {
   const works = (some: readonly string[]) =>
     accepts(`table inet ryokan_probe {\n${helperObjects(some).join('\n')}\n}\n`);

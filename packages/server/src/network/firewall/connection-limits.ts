@@ -1,4 +1,7 @@
-/** Limits of the kernel's connection table that a node's options name. Without an option the kernel keeps what it had before. */
+/**
+ * Applies the conntrack limits from a node's firewall options. When an option is removed, the previous kernel
+ * value is restored.
+ */
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,7 +9,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 
-/** Options that have the name of a file of the kernel. */
+/** Options that map to a sysctl file of the same name. */
 const keys = [
   'nf_conntrack_max',
   'nf_conntrack_tcp_timeout_established',
@@ -14,8 +17,8 @@ const keys = [
 ] as const;
 
 /**
- * `run`: where the values of before are remembered. Resolves with what could not be set; never rejects, because rules hold without
- * it.
+ * Applies the limits and saves the original values under the `run` directory. Resolves with a message for
+ * each limit that could not be set instead of rejecting, because the rules work without them.
  */
 export async function setConnectionLimits(
   run: string,

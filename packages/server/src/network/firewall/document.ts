@@ -1,7 +1,7 @@
 /**
- * A firewall document, `firewall/cluster.fw` or `firewall/<vmid>.fw` in the format of Proxmox VE: sections [OPTIONS],
- * [ALIASES], [IPSET name], [RULES], [group name]. Lines that nobody touches stay as they are, also those that mean
- * nothing here; a change writes only its own line.
+ * Parses and edits firewall documents in the Proxmox VE format (`firewall/cluster.fw`, `firewall/<vmid>.fw`),
+ * with the sections [OPTIONS], [ALIASES], [IPSET name], [RULES] and [group name]. An edit rewrites only the
+ * affected line. All other lines, including unrecognized ones, are preserved.
  */
 
 import { createHash } from 'node:crypto';
@@ -38,7 +38,10 @@ interface Entries {
 }
 export type SectionKind = keyof Entries;
 
-/** One line. Without `entry` it is blank, a comment, or, with `problem`, not understood. */
+/**
+ * A line of a section. `entry` is absent for blank lines and comments. `problem` is set if the line is
+ * invalid.
+ */
 export interface Line<T> {
   text: string;
   entry?: T;
@@ -47,7 +50,7 @@ export interface Line<T> {
 
 export interface Section<K extends SectionKind = SectionKind> {
   readonly kind: K | 'unknown';
-  /** Of an IP set or a security group. */
+  /** Name of the IP set or security group. */
   name?: string;
   comment?: string;
   header: string;
@@ -55,14 +58,14 @@ export interface Section<K extends SectionKind = SectionKind> {
 }
 
 export interface FirewallDocument {
-  /** Lines above the first section. */
+  /** Lines before the first section. */
   readonly lead: string[];
   readonly sections: Section[];
 }
 
-/** A line that is not understood. */
+/** An invalid line. */
 export interface DocumentProblem {
-  /** From 1. */
+  /** One-based line number. */
   readonly line: number;
   readonly text: AnyText;
 }
@@ -96,7 +99,7 @@ const parsers: { readonly [K in SectionKind]: (text: string) => Entries[K] } = {
 function checkedRule(text: string): Rule {
   const rule = readRule(text);
   const problems = Object.entries(ruleProblems(rule));
-  // What is switched off may be unfinished.
+  // A disabled rule may be incomplete.
   if (rule.enable && problems.length > 0) {
     const texts = problems.map(([field, reason]) => msg('firewall.inField')`${field}: ${reason}`);
     throw Object.assign(invalid(joinTexts(texts, '; ')), { rule });
@@ -104,7 +107,10 @@ function checkedRule(text: string): Rule {
   return rule;
 }
 
-/** A rule keeps its place in the list even when it cannot be read, so that it can be seen and removed. */
+/**
+ * Parses a rule. On failure, attaches a disabled placeholder rule to the error, so that the line stays in the
+ * rule list where users can see and remove it.
+ */
 function readRule(text: string): Rule {
   try {
     return parseRule(text);
@@ -119,7 +125,7 @@ function splitComment(text: string): [string, string | undefined] {
   return at < 0 ? [text.trim(), undefined] : [text.slice(0, at).trim(), text.slice(at + 1).trim()];
 }
 
-/** Never throws: problems stay with their lines. */
+/** Parses a document. Never throws, because problems are recorded on the affected lines. */
 export function parseDocument(text: string): FirewallDocument {
   const document: FirewallDocument = { lead: [], sections: [] };
   let section: Section | undefined;
@@ -164,7 +170,7 @@ function parseLine(kind: SectionKind | 'unknown', text: string): Line<Entries[Se
   }
 }
 
-/** Byte for byte what was read, but for the lines changed since. */
+/** Serializes a document. Unchanged lines are reproduced byte for byte. */
 export function formatDocument(document: FirewallDocument): string {
   const lines = [...document.lead];
   for (const { header, lines: body } of document.sections)
@@ -172,7 +178,7 @@ export function formatDocument(document: FirewallDocument): string {
   return lines.join('\n');
 }
 
-/** Lines that are not understood, in order. */
+/** Returns the invalid lines in document order. */
 export function documentProblems(document: FirewallDocument): DocumentProblem[] {
   const problems: DocumentProblem[] = [];
   let number = document.lead.length;
@@ -191,7 +197,7 @@ export function documentProblems(document: FirewallDocument): DocumentProblem[] 
   return problems;
 }
 
-/** Sections of a kind; named ones by name, whose case does not matter. */
+/** Returns the sections of a kind, optionally filtered by case-insensitive name. */
 export function sections<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
@@ -203,7 +209,7 @@ export function sections<K extends SectionKind>(
   ) as unknown as Section<K>[];
 }
 
-/** Lines with an entry, of all sections of a kind. */
+/** Returns the lines that have an entry, across all sections of a kind. */
 export function entryLines<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
@@ -214,7 +220,7 @@ export function entryLines<K extends SectionKind>(
   );
 }
 
-/** Entries of all sections of a kind, in order. */
+/** Returns the entries of all sections of a kind, in order. */
 export function entries<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
@@ -223,7 +229,7 @@ export function entries<K extends SectionKind>(
   return entryLines(document, kind, name).flatMap((line) => (line.entry === undefined ? [] : [line.entry]));
 }
 
-/** The same without the lines that are not understood: what takes effect. */
+/** Like `entries`, but omits invalid lines, leaving only the entries that take effect. */
 export function validEntries<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
@@ -234,7 +240,7 @@ export function validEntries<K extends SectionKind>(
   );
 }
 
-/** SHA-1 of what a list shows: a change elsewhere in the document does not make it stale. */
+/** Returns the SHA-1 digest of one list's lines. Changes elsewhere in the document do not affect it. */
 export function digestOf(lines: readonly { readonly text: string }[] | readonly string[]): string {
   const texts = lines.map((line) => (typeof line === 'string' ? line : line.text));
   return createHash('sha1').update(texts.join('\n')).digest('hex');
@@ -253,20 +259,23 @@ function commentText(comment: string | undefined): string {
   return line ? ` # ${line}` : '';
 }
 
-/** Writes an entry into a line. */
+/** Replaces the content of a line with an entry. */
 export function setEntry<K extends SectionKind>(kind: K, line: Line<Entries[K]>, entry: Entries[K]): void {
   line.text = formatters[kind](entry);
   line.entry = entry;
   delete line.problem;
 }
 
-/** Where a line goes: in front of `before`, else below the last line that is not blank. */
+/**
+ * Insert position of a line. The line goes in front of `before`, or by default after the section's last
+ * non-blank line.
+ */
 interface LinePlace<K extends SectionKind> {
   readonly name?: string | undefined;
   readonly before?: Line<Entries[K]> | undefined;
 }
 
-/** Adds an entry as a line of its own. */
+/** Adds an entry as a new line. */
 export function addEntry<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
@@ -278,7 +287,7 @@ export function addEntry<K extends SectionKind>(
   insertLine(document, kind, line, options);
 }
 
-/** Puts a line as it is, for one that removeLine took from elsewhere in the list. */
+/** Inserts an existing line unchanged. Used with `removeLine` to move a line within a list. */
 export function insertLine<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
@@ -314,7 +323,7 @@ const titles: Readonly<Record<SectionKind, string>> = {
   group: 'group',
 };
 
-/** Adds a section at the end, below a blank line; the options go to the top. */
+/** Appends a section after a blank line. An options section is inserted at the top instead. */
 export function addSection<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
@@ -340,12 +349,12 @@ export function addSection<K extends SectionKind>(
   return section;
 }
 
-/** One blank line between what stands there and the next section. */
+/** Ensures that a section ends with a blank line, which separates it from the next one. */
 function endWithBlank(section: Section | undefined): void {
   if (section && section.lines.at(-1)?.text.trim() !== '') section.lines.push({ text: '' });
 }
 
-/** Gives an IP set or a security group its name and comment. */
+/** Rewrites a section's header line from its name and the given comment. */
 export function setHeader<K extends SectionKind>(section: Section<K>, comment: string | undefined): void {
   if (section.kind === 'unknown') return;
   section.header = `[${titles[section.kind]}${section.name === undefined ? '' : ` ${section.name}`}]${commentText(comment)}`;

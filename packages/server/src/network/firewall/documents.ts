@@ -1,4 +1,4 @@
-/** Where the firewall's documents stand, and the datacenter's as rules see it. */
+/** Paths of the firewall documents, and the datacenter document with its implicit alias. */
 import type { ConfigStore } from '../../config-store/store.ts';
 import { addEntry, entries, type FirewallDocument, formatDocument, parseDocument } from './document.ts';
 
@@ -10,10 +10,13 @@ export function readDocument(store: ConfigStore, path: string): FirewallDocument
   return parseDocument(store.get(path)?.text ?? '');
 }
 
-/** The name of the networks around a node, unless the datacenter gives it a meaning of its own. */
+/** Alias for the node's local network. The datacenter config can override it. */
 export const localNetworkAlias = 'local_network';
 
-/** A copy with the alias `local_network`; never to be stored. */
+/**
+ * Returns a copy of the document with the implicit `local_network` alias added. The copy must never be
+ * stored.
+ */
 export function withLocalNetwork(
   original: FirewallDocument,
   localNetworks: readonly string[],

@@ -1,8 +1,10 @@
 /**
- * Puts the rules of this node and of its running guests in place. Which network devices are to be protected stands in
- * DATA/run/firewall/guests/<vmid>.json, written before a network device's tap is made and removed when it has gone;
- * what their rules are stands in the config store. All of it becomes one nftables transaction, under one lock for the
- * node, so that daemon and workers can both do it. The rules are the kernel's then: they hold while no daemon runs.
+ * Applies the firewall rules of this node and its running guests.
+ *
+ * The rules come from the config store. The network devices to protect are listed in
+ * DATA/run/firewall/guests/<vmid>.json, where each is added before its tap is created and removed after the
+ * tap is gone. Everything is loaded in one nftables transaction under a node-wide lock, so both the daemon
+ * and workers can apply rules. Loaded rules stay in effect while the daemon is down.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
@@ -35,23 +37,26 @@ export interface FirewallHost {
 
 type Paths = FirewallHost['paths'];
 
-/** How the last attempt to load the rules went; stands in DATA/run/firewall/state.json. */
+/** Result of the last attempt to load the rules, stored in DATA/run/firewall/state.json. */
 export interface FirewallState {
   readonly problems: readonly CompileProblem[];
-  /** Nothing could be changed: what nft or the kernel said. */
+  /** Error from nft or the kernel if the rules could not be loaded. */
   readonly failure?: AnyText | undefined;
-  /** Why packets are not logged although rules say so. */
+  /** Reason why packet logging is not working although rules request it. */
   readonly log?: AnyText | undefined;
-  /** What the kernel can do; undefined as long as there were no rules to load. */
+  /** Kernel capabilities. Undefined while there are no rules to load. */
   readonly features?: BridgeFeatures | undefined;
-  /** Seconds since boot at which the kernel got other rules for the last time. */
+  /** Time at which rules were last loaded into the kernel, in seconds since boot. */
   readonly loadedAt?: number | undefined;
 }
 
-/** Many guests may start at once, each with a transaction of its own. */
+/** The timeout is long because many guests may start at once, each with its own transaction. */
 const lockPatience = 120_000;
 
-/** Name of the node's nftables tables: nodes that share a network namespace have different ones. */
+/**
+ * Returns the name of the node's nftables tables. It is unique per data directory, because nodes can share a
+ * network namespace.
+ */
 export function firewallTable(dataDir: string): string {
   return `ryokan_fw_${createHash('sha1').update(dataDir).digest('hex').slice(0, 8)}`;
 }
@@ -62,13 +67,14 @@ const netDevicesFile = (paths: Paths, vmid: number) => join(guestsFolder(paths),
 const loadedRulesFile = (paths: Paths) => join(folder(paths), 'ruleset.nft');
 const stateFile = (paths: Paths) => join(folder(paths), 'state.json');
 
-/** The rules that the kernel has, as text for `nft -f`. */
+/** Returns the currently loaded ruleset as a script for `nft -f`. */
 export const loadedRules = (paths: Paths): string =>
   readTextIfPresent(loadedRulesFile(paths)) || removalText(firewallTable(paths.root));
 
 /**
- * Protects these network devices of a guest, and no others of it, before their taps carry traffic. Rejects with
- * RyokanError 'failed' when their rules cannot be put in place; the guest's earlier protection stays then.
+ * Sets the complete list of a guest's protected network devices. Call this before their taps carry traffic.
+ * Rejects with RyokanError 'failed' if the rules cannot be loaded, in which case the previous rules stay in
+ * effect.
  */
 export function guardGuest(
   host: FirewallHost,
@@ -79,8 +85,8 @@ export function guardGuest(
 }
 
 /**
- * Protects one network device of a guest as well; with undefined instead of a network device it is left alone from now
- * on.
+ * Adds or replaces one protected network device of a guest. Passing undefined as `netDevice` removes its
+ * protection.
  */
 export function guardNetDevice(
   host: FirewallHost,
@@ -94,25 +100,28 @@ export function guardNetDevice(
   ]);
 }
 
-/** The network devices of a guest that are protected now. */
+/** Returns a guest's currently protected network devices. */
 export function guardedNetDevices(paths: Paths, vmid: number): FirewallNetDevice[] {
   return JSON.parse(readTextIfPresent(netDevicesFile(paths, vmid)) ?? '[]') as FirewallNetDevice[];
 }
 
-/** Forgets a guest's network devices; its chains go with the next change. For clean-ups that have no store. */
+/**
+ * Unregisters a guest's network devices, for cleanup code that has no access to the config store. The guest's
+ * chains are removed on the next reload.
+ */
 export function forgetGuest(paths: Paths, vmid: number): void {
   rmSync(netDevicesFile(paths, vmid), { force: true });
 }
 
 /**
- * Puts all rules in place as the documents are now. Lines that were skipped, and failures, stand in `firewallState`.
- * Rejects with RyokanError 'failed' when nothing could be changed.
+ * Compiles and loads the rules from the current documents. Skipped lines and failures are available from
+ * `firewallState`. Rejects with RyokanError 'failed' if the rules could not be loaded.
  */
 export async function applyFirewall(host: FirewallHost): Promise<FirewallState> {
   return host.locks.with('firewall', () => load(host, true), { timeout: lockPatience });
 }
 
-/** Loads the rules again if they are not those that should be there: others' programs may flush all tables. */
+/** Reloads the rules if they are outdated or missing, because other programs may flush all tables. */
 export async function checkFirewall(host: FirewallHost): Promise<void> {
   const table = firewallTable(host.paths.root);
   const present = (await run('nft', ['list', 'tables'])).stdout.includes(` ${table}\n`);
@@ -132,7 +141,8 @@ async function changeNetDevices(
 ): Promise<void> {
   const { paths, locks } = host;
   const file = netDevicesFile(paths, vmid);
-  // Not even a lock for the many guests without a firewall: the file is written by who holds the guest's own.
+  // Skip the node-wide lock for the common case of a guest without a firewall. This is safe because only the
+  // holder of the guest's lock writes the file.
   const isFree = () => change([]).length === 0 && !existsSync(file) && !hasChains(paths, vmid);
   if (isFree()) return;
   const work = async () => {
@@ -150,7 +160,10 @@ async function changeNetDevices(
   await locks.with('firewall', work, { timeout: lockPatience });
 }
 
-/** Chains of a guest whose clean-up could not reach the kernel. */
+/**
+ * Returns true if the loaded ruleset still has chains for the guest, as happens after a cleanup that did not
+ * reload the rules.
+ */
 const hasChains = (paths: Paths, vmid: number): boolean =>
   (readTextIfPresent(loadedRulesFile(paths)) ?? '').match(new RegExp(`chain (?:tap|veth)${vmid}i`)) !== null;
 
@@ -160,7 +173,10 @@ async function store(file: string, text: string | undefined): Promise<void> {
   await writeFileAtomic(file, text);
 }
 
-/** The caller holds the lock. With `force` the kernel gets the rules even when they are those that it had last. */
+/**
+ * Compiles and loads the rules. The caller must hold the firewall lock. With `force`, loads them even if they
+ * are unchanged.
+ */
 async function load(host: FirewallHost, force: boolean): Promise<FirewallState> {
   const { paths } = host;
   let features: BridgeFeatures | undefined;
@@ -208,7 +224,10 @@ async function remember(paths: Paths, state: FirewallState): Promise<FirewallSta
   return state;
 }
 
-/** The kernel is asked when rules are to be loaded; a mere look rests on what it said before. */
+/**
+ * Returns the kernel's capabilities. Probes them if `probe` is set or none are cached, so that periodic
+ * checks reuse the last result.
+ */
 async function kernelFeatures({ paths }: FirewallHost, ask: boolean): Promise<BridgeFeatures> {
   const before = firewallState(paths).features;
   const features = before && !ask ? before : await firewallFeatures();

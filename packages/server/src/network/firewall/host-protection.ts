@@ -1,19 +1,22 @@
-/** What the node's chain drops whatever the rules say: options nosmurfs, tcpflags and protection_synflood. Pure. */
+/**
+ * Pure functions that compile the nosmurfs, tcpflags and protection_synflood options. These drop packets in
+ * the node's input chain regardless of the rules.
+ */
 import { type ChainInput, type ChainPlace, isOn, logStatement } from './compile-chain.ts';
 
 type Options = Readonly<Record<string, string>>;
 
-/** Senders that no host can be: broadcast and multicast addresses. On unless switched off. */
+/** Drops packets with a broadcast or multicast source address. Enabled by default. */
 export function smurfs(input: ChainInput, place: ChainPlace, options: Options): string[] {
   if (!isOn(options.nosmurfs, true)) return [];
   return [
-    // The unspecified address counts as broadcast too, and is who asks for an address by DHCP.
+    // Exempt 0.0.0.0, which the kernel classifies as broadcast but which DHCP clients use as their source.
     'meta protocol ip ip saddr != 0.0.0.0 fib saddr type broadcast',
     'meta protocol ip ip saddr 224.0.0.0/4',
   ].flatMap((match) => dropped(input, place, options.smurf_log_level, match));
 }
 
-/** Combinations of TCP flags that no connection has. */
+/** Drops packets with invalid TCP flag combinations. */
 export function tcpFlags(input: ChainInput, place: ChainPlace, options: Options): string[] {
   if (!isOn(options.tcpflags, false)) return [];
   return [
@@ -25,7 +28,7 @@ export function tcpFlags(input: ChainInput, place: ChainPlace, options: Options)
   ].flatMap((match) => dropped(input, place, options.tcp_flags_log_level, match));
 }
 
-/** New connections of one sender above so many a second. */
+/** Limits the rate of new TCP connections per source address. */
 export function synFlood(options: Options): string[] {
   if (!isOn(options.protection_synflood, false)) return [];
   const number = (text: string | undefined, fallback: number) => Number(text) || fallback;

@@ -1,4 +1,7 @@
-/** What this kernel's nftables can do on a bridge. Asked by `nft --check`, which loads modules and changes nothing. */
+/**
+ * Detects the kernel's nftables features for bridges with `nft --check`, which loads the required modules but
+ * changes no rules.
+ */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -8,13 +11,16 @@ import type { BridgeFeatures } from './compile-guest.ts';
 const chain = (statement: string) =>
   `table bridge ryokan_probe {\n chain c {\n type filter hook prerouting priority 10\n ${statement}\n }\n}\n`;
 
-/** Does nft accept the text? The network namespace is that of this process. */
+/** Returns true if nft accepts the script in this process's network namespace. */
 export async function nftAccepts(text: string): Promise<boolean> {
   const { code } = await run('nft', ['--check', '-f', '-'], { input: text, okCodes: [0, 1] });
   return code === 0;
 }
 
-/** Debian's kernel has both as modules: nf_conntrack_bridge and nft_reject_bridge. */
+/**
+ * Probes for bridge connection tracking and reject support. Debian's kernel provides them as the modules
+ * nf_conntrack_bridge and nft_reject_bridge.
+ */
 export async function firewallFeatures(accepts = nftAccepts): Promise<BridgeFeatures> {
   return {
     tracking: (await accepts(chain('ct state established accept'))) ? 'bridge' : 'marks',
@@ -25,8 +31,9 @@ export async function firewallFeatures(accepts = nftAccepts): Promise<BridgeFeat
 const switches = ['iptables', 'ip6tables'].map((name) => `/proc/sys/net/bridge/bridge-nf-call-${name}`);
 
 /**
- * Lets packets of bridges pass the tables of IP, where marks tell those of known connections. Rejects with RyokanError
- * 'unsupported' on a kernel that has neither this nor connection tracking for bridges.
+ * Enables br_netfilter, so that bridged packets pass the IP hooks, where established connections are marked.
+ * Rejects with RyokanError 'unsupported' if the kernel has neither br_netfilter nor bridge connection
+ * tracking.
  */
 export async function prepareMarks(): Promise<void> {
   if (!switches.every(existsSync)) {

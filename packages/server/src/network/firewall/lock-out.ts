@@ -1,6 +1,6 @@
 /**
- * Would the node's rules still let an administrator in? Asked before a change is stored, with the address that the
- * change comes from: who locks himself out of a machine far away has no second try.
+ * Checks whether the node's rules would lock out the administrator who is changing them. The check runs
+ * before the change is stored, because a lockout from a remote machine cannot be undone from there.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -17,8 +17,8 @@ const tcp = 6;
 const icmpv6 = 58;
 
 /**
- * Throws RyokanError 'state' when the API would not be reachable any more from `remote`. Calls from the node itself
- * (`local`, loopback) pass, so that the command line can do everything.
+ * Throws RyokanError 'state' if the API would become unreachable from `remote`. Local callers (`local` or
+ * loopback) always pass, so the command line can make any change.
  */
 export function demandReachable(cluster: FirewallDocument, node: FirewallNode, remote: string): void {
   const source = parseAddress(remote.replace(/^::ffff:(?=\d+\.)/i, ''));
@@ -44,7 +44,10 @@ export function demandReachable(cluster: FirewallDocument, node: FirewallNode, r
 const isLoopback = ({ family, first }: AddressRange): boolean =>
   family === 4 ? first >> 24n === 127n : first === 1n;
 
-/** Else a new connection succeeds for some seconds more, as long as the addresses of the link layer are remembered. */
+/**
+ * Returns true if the rules allow neighbor discovery. Without it, new connections keep working for a few
+ * seconds while the neighbor cache is valid, which would hide the lockout.
+ */
 function findsNeighbours(cluster: FirewallDocument, node: FirewallNode): boolean {
   if (isOn(optionsOf(node.document).ndp, true) || optionsOf(cluster).policy_in === 'ACCEPT') return true;
   return [...validEntries(node.document, 'rules'), ...validEntries(cluster, 'rules')].some(
@@ -57,7 +60,10 @@ function findsNeighbours(cluster: FirewallDocument, node: FirewallNode): boolean
   );
 }
 
-/** Rules are asked in the order of the node's chain. */
+/**
+ * Returns true if `source` can reach the API. Evaluates the rules in the same order as the node's input
+ * chain.
+ */
 function admits(cluster: FirewallDocument, node: FirewallNode, source: AddressRange): boolean {
   if (!isNodeEnabled(cluster, node.document)) return true;
   if (sections(cluster, 'ipset', 'blacklist').length > 0) {
@@ -72,7 +78,9 @@ function admits(cluster: FirewallDocument, node: FirewallNode, source: AddressRa
   return optionsOf(cluster).policy_in === 'ACCEPT';
 }
 
-/** True: lets it in, false: does not, undefined: is not about it. */
+/**
+ * Returns true if the rule accepts the connection, false if it blocks it, or undefined if it does not apply.
+ */
 function verdictOf(
   cluster: FirewallDocument,
   rule: Rule,
@@ -88,14 +96,17 @@ function verdictOf(
     return undefined;
   }
   if (rule.type !== 'in' || !matches(cluster, rule, port, source)) return undefined;
-  // Nothing is known here of the network device, the address and the port that it would come by: only what refuses is
-  // believed.
+  // The connection's interface, destination address and source port are unknown here. Be conservative and
+  // assume that such conditions match only in blocking rules.
   const unsure = rule.iface !== undefined || rule.dest !== undefined || rule.sport !== undefined;
   if (rule.action === 'ACCEPT') return unsure ? undefined : true;
   return false;
 }
 
-/** A rule that has no meaning, such as one with an unknown alias, is skipped by the node. */
+/**
+ * Returns true if the rule matches. An invalid rule, such as one with an unknown alias, never matches because
+ * the compiler skips it.
+ */
 function matches(cluster: FirewallDocument, rule: Rule, port: number, source: AddressRange): boolean {
   try {
     return isAbout(cluster, rule, port, source);

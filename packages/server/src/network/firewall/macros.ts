@@ -1,6 +1,6 @@
 /**
- * Macros: names for the ports of well-known services. Names and ports are those of Proxmox VE's firewall, so that its
- * documents mean the same here.
+ * Firewall macros, which name the ports of well-known services. Names and ports match Proxmox VE, so its
+ * firewall configs have the same meaning here.
  */
 
 export interface MacroPart {
@@ -16,7 +16,10 @@ export interface Macro {
   readonly parts: readonly MacroPart[];
 }
 
-/** `tcp:22`, `udp:67-68<67-68` (with source ports), `icmp:echo-request`, `47` (a protocol alone). */
+/**
+ * Parses one part of a macro, such as `tcp:22`, `udp:67-68<67-68` (source ports follow `<`),
+ * `icmp:echo-request` or `47` (protocol only).
+ */
 function part(text: string): MacroPart {
   const [target = '', sport] = text.split('<');
   const [proto = '', detail] = target.split(':');
@@ -29,7 +32,7 @@ function part(text: string): MacroPart {
   };
 }
 
-/** Name, parts separated by blanks, description. */
+/** Macro definitions. Parts are separated by spaces. */
 const table: readonly (readonly [name: string, parts: string, description: string])[] = [
   ['Amanda', 'udp:10080 tcp:10080', 'Amanda backup'],
   ['Auth', 'tcp:113', 'Identification (identd)'],
@@ -132,7 +135,7 @@ export const macros: readonly Macro[] = table.map(([name, parts, description]) =
 
 const byName = new Map(macros.map((macro) => [macro.name.toLowerCase(), macro]));
 
-/** Upper and lower case do not matter. */
+/** Looks up a macro by case-insensitive name. */
 export function findMacro(name: string): Macro | undefined {
   return byName.get(name.toLowerCase());
 }

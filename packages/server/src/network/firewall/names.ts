@@ -1,7 +1,7 @@
-/** Names that rules use for protocols, ports and kinds of ICMP messages. */
+/** Resolves the protocol, port and ICMP type names used in rules. */
 import { readFileSync } from 'node:fs';
 
-/** Protocol numbers by name (IANA); what /etc/protocols has of those that people filter. */
+/** IANA protocol numbers by name, covering the commonly filtered entries of /etc/protocols. */
 const protocols: Readonly<Record<string, number>> = {
   icmp: 1,
   igmp: 2,
@@ -38,7 +38,7 @@ const withPorts: ReadonlySet<number> = new Set([6, 17, 33, 132, 136]);
 export const icmp4 = 1;
 export const icmp6 = 58;
 
-/** Undefined when there is no such protocol. */
+/** Resolves a protocol name or number. Returns undefined if it is unknown. */
 export function protocolNumber(text: string): number | undefined {
   if (/^\d{1,3}$/.test(text)) return Number(text) <= 255 ? Number(text) : undefined;
   return protocols[text.toLowerCase()];
@@ -48,7 +48,7 @@ export function hasPorts(protocol: number): boolean {
   return withPorts.has(protocol);
 }
 
-/** Type, or type and code, of ICMP messages by the names that iptables gave them. */
+/** ICMP `type` or `type/code` values by their iptables names. */
 const icmpTypes: Readonly<Record<4 | 6, Readonly<Record<string, string>>>> = {
   4: {
     'echo-reply': '0',
@@ -123,7 +123,10 @@ const icmpTypes: Readonly<Record<4 | 6, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** `any` matches all; otherwise type and perhaps code. Undefined when the family has no message of that name. */
+/**
+ * Resolves an ICMP name to its type and optional code. `any` yields an empty object, which matches all types.
+ * Returns undefined if the name is unknown in that family.
+ */
 export function icmpType(family: 4 | 6, text: string): { type?: number; code?: number } | undefined {
   if (text === 'any') return {};
   const known = icmpTypes[family];
@@ -135,7 +138,7 @@ export function icmpType(family: 4 | 6, text: string): { type?: number; code?: n
 
 let services: Map<string, number> | undefined;
 
-/** Port of a service by its name in /etc/services; undefined when it is not there. */
+/** Returns a service's port from /etc/services, or undefined if it is not listed. */
 export function servicePort(name: string): number | undefined {
   services ??= readServices();
   return services.get(name);
@@ -147,7 +150,7 @@ function readServices(): Map<string, number> {
   try {
     text = readFileSync('/etc/services', 'utf8');
   } catch {
-    // Without the package netbase there are no names, and numbers do.
+    // Without the netbase package the file is missing, and only numeric ports work.
   }
   for (const line of text.split('\n')) {
     const [name, port, ...aliases] = (line.split('#')[0] ?? '').trim().split(/\s+/);

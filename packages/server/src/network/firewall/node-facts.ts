@@ -1,4 +1,4 @@
-/** What the node's own rules rest on: its networks, its bridges, its ports. */
+/** Collects the networks, bridges and ports that the node's rules depend on. */
 import { readdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
@@ -34,8 +34,8 @@ function peersOf({ store, settings }: Pick<FirewallHost, 'store' | 'settings'>):
 }
 
 /**
- * The networks of the interfaces that lead to the rest of the world; without a default route those of all interfaces
- * but the loopback and the NAT bridge.
+ * Returns the networks of the interfaces that have a default route. If there is none, uses all interfaces
+ * except loopback and the NAT bridge.
  */
 async function localNetworks(nat: string | undefined): Promise<string[]> {
   const uplinks = (await routes())
@@ -49,9 +49,12 @@ async function localNetworks(nat: string | undefined): Promise<string[]> {
     const range = cidr === null ? undefined : parseAddress(cidr);
     return range ? [formatRange(range)] : [];
   });
-  // IPv4 first: the alias local_network means one network only.
+  // Sort IPv4 first, because the local_network alias uses only the first network.
   return [...new Set(known)].sort((a, b) => Number(a.includes(':')) - Number(b.includes(':')));
 }
 
-/** Every network device has such an address, a guest's tap too; they say nothing of who is behind it. */
+/**
+ * Link-local addresses exist on every interface, including guest taps, so they do not indicate a trusted
+ * network.
+ */
 const isLinkLocal = (address: string): boolean => /^fe[89ab]/i.test(address);

@@ -1,6 +1,7 @@
 /**
- * The log of packets and connections. Rules hand packets to the node's own NFLOG group, connections are those that the kernel tracks;
- * an ulogd writes what it gets as JSON, one line each, to DATA/log/firewall.json. It runs without rights, is a daemon of its own and outlives ours, as the rules do.
+ * Logs firewall packets and connections. Rules send packets to the node's NFLOG group, and connection events
+ * come from conntrack. ulogd writes both as JSON lines to DATA/log/firewall.json. It runs as a separate
+ * unprivileged daemon and, like the rules, is unaffected when the Ryokan daemon stops.
  */
 
 import { createHash } from 'node:crypto';
@@ -19,32 +20,35 @@ interface LogPaths {
   readonly paths: { readonly root: string; readonly run: string };
 }
 
-/** Bytes of the log from which on it is kept as the one before, and a new one begins. */
+/** Size at which the log is rotated. One previous file is kept. */
 const longLog = 8 * 1024 * 1024;
-/** Events of the kernel's connection tracking, as bits. */
+/** Bit masks of conntrack events. */
 const newConnection = 1;
 const endOfConnection = 4;
 /** The system user of Debian's ulogd. */
 const logUser = 'ulog';
 
-/** The node's NFLOG group: nodes that share a network namespace have different ones. 0 is everybody's. */
+/**
+ * Returns the node's NFLOG group. It is derived from the data directory, because nodes can share a network
+ * namespace. The shared default group 0 is never used.
+ */
 export function logGroup(dataDir: string): number {
   return (createHash('sha1').update(dataDir).digest().readUInt16BE(0) % 65_535) + 1;
 }
 
 export const packetLogFile = (dataDir: string): string => join(dataDir, 'log', 'firewall.json');
 
-/** What is to be logged. */
+/** Selects what to log. */
 export interface Logged {
-  /** Those of rules that say so. */
+  /** Log packets that match rules with logging enabled. */
   readonly packets: boolean;
-  /** Each that begins or ends. */
+  /** Log the start and end of every connection. */
   readonly connections: boolean;
 }
 
 /**
- * Has a logger run when something is to be logged, and none otherwise. Resolves with what keeps it from that; never rejects, because
- * rules hold without a log too.
+ * Starts, restarts or stops ulogd to match `logged`. Resolves with an error message on failure instead of
+ * rejecting, because the rules work without logging.
  */
 export async function keepPacketLog(host: LogPaths, logged: Logged): Promise<AnyText | undefined> {
   const { paths } = host;
@@ -66,7 +70,7 @@ export async function keepPacketLog(host: LogPaths, logged: Logged): Promise<Any
   }
 }
 
-/** Its successor listens at the same places. */
+/** Stops ulogd and waits for it to exit, because a replacement has to bind the same NFLOG group. */
 async function endLogger(pid: number): Promise<void> {
   process.kill(pid, 'SIGTERM');
   for (let waited = 0; waited < 2000 && isAlive(pid); waited += 20) await sleep(20);
@@ -82,13 +86,15 @@ async function startLogger(
     if (user) chownSync(file, user.uid, user.gid);
   }
   await writeFile(config, text);
-  // It goes to the background once it listens; until then errors are its exit code.
+  // ulogd daemonizes once it is listening, so startup errors show up in its exit code.
   await run('ulogd', ['-d', '-c', config, '-p', pidFile, ...(user ? ['-u', logUser] : [])]);
 }
 
 const messagesFile = (root: string): string => join(root, 'log', 'ulogd.log');
 
-/** Both kinds are written to one file, a line at a time. */
+/**
+ * Returns the ulogd config. Packets and connections go to the same file, which is flushed after every line.
+ */
 const loggerConfig = (root: string, { packets, connections }: Logged): string => `[global]
 logfile="${messagesFile(root)}"
 loglevel=7
@@ -106,7 +112,7 @@ function loggerPid(pidFile: string): number | undefined {
   return pid > 0 && isAlive(pid) && commandLine(pid).includes(pidFile) ? pid : undefined;
 }
 
-/** The logger appends, so that it goes on in the emptied file. */
+/** Rotates by copying and truncating. ulogd writes in append mode, so it continues in the emptied file. */
 async function rotate(log: string): Promise<void> {
   if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) < longLog) return;
   await copyFile(log, `${log}.1`);
@@ -114,20 +120,23 @@ async function rotate(log: string): Promise<void> {
 }
 
 export interface LogQuery {
-  /** 0: the node itself; undefined: all. */
+  /** VMID to filter by. 0 selects the node itself, and undefined selects everything. */
   readonly vmid?: number | undefined;
-  /** Seconds since the epoch, both included. */
+  /** Inclusive time range in seconds since the epoch. */
   readonly since?: number | undefined;
   readonly until?: number | undefined;
 }
 
-/** A line of the log: time in seconds since the epoch, text in the form of Proxmox VE's firewall log. */
+/**
+ * A log entry. `time` is in seconds since the epoch, and `text` has the format of the Proxmox VE firewall
+ * log.
+ */
 export interface LogLine {
   readonly time: number;
   readonly text: string;
 }
 
-/** Oldest first; what was logged before the last 8 to 16 MiB is gone. */
+/** Returns the matching entries, oldest first. Only the last 8 to 16 MiB of the log are retained. */
 export async function readPacketLog(dataDir: string, query: LogQuery): Promise<LogLine[]> {
   const log = packetLogFile(dataDir);
   const found: LogLine[] = [];
@@ -143,10 +152,13 @@ export async function readPacketLog(dataDir: string, query: LogQuery): Promise<L
   return found;
 }
 
-/** What ulogd writes about a packet; only what is read here. */
+/** A JSON record written by ulogd. */
 type Packet = Readonly<Record<string, string | number | undefined>>;
 
-/** Undefined for what is neither a connection nor a packet of a rule: a line broken off, another program's. */
+/**
+ * Parses a line of ulogd output. Returns undefined for truncated lines and for packets logged by other
+ * programs.
+ */
 export function parsePacket(line: string): (LogLine & { vmid: number }) | undefined {
   let packet: Packet;
   try {
@@ -164,7 +176,10 @@ export function parsePacket(line: string): (LogLine & { vmid: number }) | undefi
   return { vmid: Number(vmid), time: Number(time), text };
 }
 
-/** Connections are the node's, also those that it routes for guests. */
+/**
+ * Formats a conntrack event. All connections are attributed to the node, including those that it routes for
+ * guests.
+ */
 function connectionLine(event: Packet): LogLine & { vmid: number } {
   const isEnd = event['ct.event'] === endOfConnection;
   const time = Number(event[isEnd ? 'flow.end.sec' : 'flow.start.sec'] ?? event['flow.start.sec'] ?? 0);
@@ -183,7 +198,7 @@ function connectionLine(event: Packet): LogLine & { vmid: number } {
 
 const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
-/** `21/Nov/2026:15:56:06 +0000`, in UTC. */
+/** Formats a time in UTC, such as `21/Nov/2026:15:56:06 +0000`. */
 function formatTime(seconds: number): string {
   const date = new Date(seconds * 1000);
   const two = (number: number) => String(number).padStart(2, '0');
@@ -200,7 +215,7 @@ const fieldsText = (fields: Fields): string =>
     .flatMap(([name, value]) => (value === undefined || value === '' ? [] : [`${name}=${value}`]))
     .join(' ');
 
-/** `IN=tap100i0 OUT=… SRC=… DST=… LEN=… PROTO=TCP SPT=… DPT=… SYN`, what is known of it. */
+/** Formats the available packet fields as `IN=tap100i0 OUT=… SRC=… DST=… LEN=… PROTO=TCP SPT=… DPT=… SYN`. */
 function packetText(packet: Packet): string {
   const protocol = packet['ip.protocol'] ?? packet['ip6.nexthdr'];
   const fields: Fields = [

@@ -1,17 +1,17 @@
-/** Takes one change out of a document that others have changed since. */
+/** Reverts one change in a document that may have been modified since. */
 import { applyPatch, reversePatch, structuredPatch } from 'diff';
 
-/** A document's text before and after a change; null: there was none. */
+/** A document's text before and after a change. Null means that the document did not exist. */
 export interface DocumentChange {
   readonly path: string;
   readonly before: string | null;
   readonly after: string | null;
 }
 
-/** Lines around the change that others may have changed too. */
+/** Number of context lines that may differ when the reverse patch is applied. */
 const fuzzFactor = 3;
 
-/** The text without the change; undefined where others have changed the same lines. */
+/** Returns the text with the change reverted, or undefined if a later edit conflicts with it. */
 export function takeBack(
   current: string | null,
   { path, before, after }: DocumentChange,

@@ -1,9 +1,9 @@
 /**
- * One rule: as a line of a firewall document, and whether it can mean anything.
- *
- *     IN SSH(ACCEPT) -i net0 -source 192.0.2.0/24 -log info # from the office
- *     |OUT DROP -p tcp -dport 25,465            (a `|` in front: switched off)
- *     GROUP webserver -i net1
+ * Parses, formats and validates a rule line of a firewall document. A leading `|` disables the rule.
+ * Examples:
+ * - `IN SSH(ACCEPT) -i net0 -source 192.0.2.0/24 -log info # from the office`
+ * - `|OUT DROP -p tcp -dport 25,465`
+ * - `GROUP webserver -i net1`
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -47,7 +47,7 @@ export interface Rule {
   readonly comment?: string | undefined;
 }
 
-/** Fields that stand in a line as options, in the order in which they are written. */
+/** Maps the options of a rule line to `Rule` fields, in output order. */
 const options = {
   i: 'iface',
   source: 'source',
@@ -59,10 +59,10 @@ const options = {
   log: 'log',
 } as const;
 
-/** What is wrong with a line of a firewall document. */
+/** Creates the error for an invalid line of a firewall document. */
 export const invalid = (problem: AnyText): RyokanError => new RyokanError('parameter', problem);
 
-/** Throws an error that says what is wrong with the line. */
+/** Parses a rule line. Throws a descriptive error on invalid syntax. */
 export function parseRule(line: string): Rule {
   const [, off, body = '', comment] =
     /^(\|)?([^#]*)(?:#(.*))?$/.exec(line.trim())?.map((part) => part?.trim()) ?? [];
@@ -100,7 +100,7 @@ function parseOptions(words: readonly string[]): Partial<Rule> {
   return found;
 }
 
-/** The rule as a line; the comment loses line breaks. */
+/** Formats a rule as a line. Line breaks in the comment become spaces. */
 export function formatRule(rule: Rule): string {
   const action = rule.macro === undefined ? rule.action : `${rule.macro}(${rule.action})`;
   const words = Object.entries(options).flatMap(([option, key]) => {
@@ -115,7 +115,10 @@ export function formatRule(rule: Rule): string {
   ].join(' ');
 }
 
-/** What makes a rule meaningless by itself, by field; names of aliases, sets and groups are looked up elsewhere. */
+/**
+ * Validates a rule in isolation and returns the problems by field. References to aliases, IP sets and groups
+ * are checked elsewhere.
+ */
 export function ruleProblems(rule: Rule): Record<string, AnyText> {
   const problems: Record<string, AnyText> = {};
   if (rule.iface !== undefined && !/^[A-Za-z][\w.:-]{0,19}$/.test(rule.iface)) {
@@ -190,13 +193,16 @@ function addProblem(problems: Record<string, AnyText>, field: string, check: () 
   }
 }
 
-/** The family of ICMP that a protocol is; undefined for all others. */
+/** Returns the IP version of an ICMP protocol, or undefined for other protocols. */
 export function icmpFamily(proto: string | undefined): 4 | 6 | undefined {
   const number = proto === undefined ? undefined : protocolNumber(proto);
   return number === 1 ? 4 : number === 58 ? 6 : undefined;
 }
 
-/** `22,80:90,https` as nft writes it: `22`, `80-90`, `443`. Throws an Error for what is no port. */
+/**
+ * Converts a port list to nft syntax, so `22,80:90,https` becomes `22`, `80-90` and `443`. Throws on an
+ * invalid port.
+ */
 export function parsePorts(text: string): string[] {
   return text.split(',').map((part) => {
     const [from = '', to, more] = part.split(':');

@@ -1,8 +1,10 @@
 /**
- * Changes of the rules of nodes on trial. Before the first one, the documents are put aside; unless the caller confirms over a
- * connection that is newer than the rules, the changes are taken back; what other nodes have changed meanwhile stays. The daemon does
- * that (watch.ts), at its next start if need be. Where it has been killed, a process of its own loads the rules of before, so that the
- * node can be reached.
+ * Applies changes to node firewall rules as a trial, which is reverted unless the caller confirms it over a
+ * connection opened after the new rules were loaded.
+ *
+ * The documents are saved before the first change. A revert keeps changes made by other nodes in the
+ * meantime. The daemon performs the revert (watch.ts), at its next start if necessary. If the daemon is
+ * killed, a separate process reloads the previous ruleset so that the node stays reachable.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
@@ -21,22 +23,25 @@ import { clusterFirewall, nodeFirewall } from './documents.ts';
 import { type FirewallHost, loadedRules } from './guard.ts';
 import { type DocumentChange, takeBack } from './revert.ts';
 
-/** From the last change on. */
+/** Time to confirm a trial, counted from its latest change. */
 export const firewallTrialSeconds = 30;
-/** Seconds that the daemon has for the revert before it counts as dead. */
+/** Seconds after the deadline within which the daemon must revert. After that it is presumed dead. */
 const grace = 5;
 
 interface TrialState {
   readonly boot: string;
-  /** Seconds since boot. */
+  /** Deadline in seconds since boot. */
   readonly deadline: number;
-  /** As they were before. */
+  /** Content of the documents before the trial. */
   readonly documents: Documents;
-  /** The changes on trial, oldest first. Missing while one is being made: where the daemon was killed then, nobody knows it. */
+  /**
+   * Changes made during the trial, oldest first. Absent while a change is in progress, so if the daemon is
+   * killed at that point, the documents are restored in full.
+   */
   readonly changes?: readonly DocumentChange[];
 }
 
-/** Texts by path; null: there is none. */
+/** Document text by path, or null if the document does not exist. */
 type Documents = Readonly<Record<string, string | null>>;
 
 type TrialHost = { readonly paths: Pick<FirewallHost['paths'], 'root'> };
@@ -46,7 +51,7 @@ const filesOf = (folder: string) => ({
   state: join(folder, 'state.json'),
   rules: join(folder, 'ruleset.nft'),
   pid: join(folder, 'pid'),
-  /** Present when the last trial has ended so. */
+  /** Marker file that exists if the last trial was reverted. */
   reverted: join(folder, 'reverted'),
 });
 
@@ -58,11 +63,11 @@ function readState(folder: string): TrialState | undefined {
 let lastChange: Promise<void> = Promise.resolve();
 
 /**
- * Makes a change on trial: the first one puts the documents aside, the others give more time. Rejects with what `change` throws, and
- * then nothing more is on trial than before.
+ * Runs `change` as part of a trial. The first change starts the trial and saves the documents, and later ones
+ * extend the deadline. If `change` throws, rejects with its error and adds nothing to the trial.
  */
 export function tryFirewall(host: FirewallHost, change: () => Promise<void>): Promise<void> {
-  // In turn, so that each knows what it has changed.
+  // Serialize changes, so that each one's diff contains only its own edits.
   const done = lastChange.then(() => tryChange(host, change));
   lastChange = done.catch(() => {});
   return done;
@@ -87,13 +92,14 @@ async function tryChange(host: FirewallHost, change: () => Promise<void>): Promi
     before: before[path] ?? null,
     after: text,
   }));
-  // Without the earlier ones, the documents come back as a whole.
+  // If the earlier changes are unknown, leave `changes` unset so that a revert restores the documents in
+  // full.
   if (earlier) await save([...earlier, ...own.filter((one) => one.before !== one.after)]);
 }
 
 /**
- * For a change that is not on trial: a revert would take it along, so it waits for the end of a trial. Somebody at the node itself
- * needs none, and ends it.
+ * Waits for a running trial to end. Call this before a change that is not part of the trial, because a revert
+ * could undo it. A local caller does not need a trial and ends it immediately.
  */
 export async function awaitTrialEnd(host: TrialHost, isLocal: boolean): Promise<void> {
   if (isLocal) return end(host);
@@ -129,7 +135,10 @@ async function begin(host: FirewallHost, found: TrialState | undefined): Promise
   return state;
 }
 
-/** Milliseconds until the revert; undefined without a trial. After a boot nobody is there any more who could confirm. */
+/**
+ * Returns the time in ms until the revert, or undefined if no trial is running. Returns 0 after a reboot,
+ * because the caller can no longer confirm.
+ */
 export function firewallTrialRest(host: TrialHost): number | undefined {
   const state = readState(folderOf(host));
   if (!state) return undefined;
@@ -137,16 +146,17 @@ export function firewallTrialRest(host: TrialHost): number | undefined {
 }
 
 /**
- * Keeps the changes. `connectedAt` is that of `demandNewConnection`, and so are the errors; 'conflict' when the changes are gone
- * already.
+ * Confirms the trial. `connectedAt` is passed to `demandNewConnection`, whose errors propagate. Throws
+ * 'conflict' if the changes were already reverted.
  */
 export async function keepFirewallTrial(host: FirewallHost, connectedAt: number | undefined): Promise<void> {
-  // After the time is over, the rules of before may be in effect already while the documents are not reverted yet.
+  // Past the deadline, the previous rules may already be loaded even though the documents have not been
+  // reverted yet.
   if (firewallTrialRest(host) === 0) await revertFirewallTrial(host);
   demandNotReverted(host);
   if (!readState(folderOf(host))) return;
   await demandNewConnection(host, connectedAt);
-  // Its time may have ended meanwhile.
+  // The trial may have expired during the check.
   demandNotReverted(host);
   end(host);
 }
@@ -161,7 +171,7 @@ function demandNotReverted(host: TrialHost): void {
   );
 }
 
-/** Takes the changes back when the time for the confirmation is over; else does nothing. */
+/** Reverts the trial's changes if its deadline has passed. Otherwise does nothing. */
 export async function revertFirewallTrial(host: FirewallHost): Promise<void> {
   const state = readState(folderOf(host));
   if (!state || firewallTrialRest(host) !== 0) return;
@@ -177,7 +187,7 @@ export async function revertFirewallTrial(host: FirewallHost): Promise<void> {
   end(host);
 }
 
-/** Undefined where the document has to come back as a whole. */
+/** Returns the document with the trial's changes reverted, or undefined if it has to be restored in full. */
 function withoutChanges(
   current: string | null,
   path: string,
@@ -192,7 +202,7 @@ function withoutChanges(
 
 const end = (host: TrialHost): void => rmSync(filesOf(folderOf(host)).state, { force: true });
 
-/** The process beside the daemon: loads the rules of before when nobody has ended the trial in time. */
+/** Runs in a separate process and loads the previous ruleset if the daemon does not end the trial in time. */
 export async function guardFirewallTrial(folder: string): Promise<void> {
   const files = filesOf(folder);
   if (claimPidFile(files.pid)) return;

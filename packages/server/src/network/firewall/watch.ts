@@ -1,4 +1,7 @@
-/** The daemon's part of the firewall: rules follow the documents, and come back when others have flushed them. */
+/**
+ * Keeps the kernel's firewall rules in sync with the documents, and restores them if another program flushes
+ * them. Runs in the daemon.
+ */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { membersPath } from '../../cluster/members-document.ts';
 import { datacenterOptionsPath } from '../../config-store/documents/datacenter-options.ts';
@@ -7,9 +10,9 @@ import { nodeFirewall } from './documents.ts';
 import { applyFirewall, checkFirewall, type FirewallHost, firewallState } from './guard.ts';
 import { firewallTrialRest, revertFirewallTrial } from './trial.ts';
 
-/** How long changes are gathered (ms): a client that sets ten rules causes one transaction. */
+/** Time in ms for which changes are batched, so that setting ten rules causes only one transaction. */
 const gatherTime = 100;
-/** How often the kernel's tables are looked at (ms). Nothing tells of a flush. */
+/** Interval in ms for polling the kernel's tables, because the daemon gets no notification of a flush. */
 const checkEvery = 30_000;
 
 export class FirewallWatch {
@@ -22,20 +25,24 @@ export class FirewallWatch {
   #working: Promise<void> = Promise.resolve();
   #told = '';
 
-  /** `onChange` hears when problems come or go. */
+  /** `onChange` is called when the set of problems changes. */
   constructor(host: FirewallHost, log: Logger, onChange: () => void) {
     this.#host = host;
     this.#log = log;
     this.#onChange = onChange;
   }
 
-  /** Puts the rules in place, and follows the documents from now on. Never rejects: a node without rules still serves. */
+  /**
+   * Loads the rules and starts watching the documents. Never rejects, because the node can operate without
+   * rules.
+   */
   async open(): Promise<void> {
     const { store, settings } = this.#host;
     for (const prefix of ['firewall/', nodeFirewall(settings.node), membersPath, datacenterOptionsPath]) {
       this.#stops.push(store.watch(prefix, () => this.#schedule()));
     }
-    // Rules that locked everybody out before a restart are not loaded again.
+    // Revert an expired trial first, so that rules that caused a lockout before the restart are not loaded
+    // again.
     if (firewallTrialRest(this.#host) === 0) await this.#apply(() => revertFirewallTrial(this.#host));
     await this.#apply(() => applyFirewall(this.#host));
     const look = async () => {
@@ -47,7 +54,7 @@ export class FirewallWatch {
     this.#stops.push(() => clearInterval(check));
   }
 
-  /** Resolves when no more transaction of this process is under way. */
+  /** Stops watching and resolves once this process has no transaction in progress. */
   async close(): Promise<void> {
     for (const stop of this.#stops.splice(0)) stop();
     clearTimeout(this.#timer);
@@ -75,11 +82,11 @@ export class FirewallWatch {
     return this.#working;
   }
 
-  /** Changes that nobody confirms go at their time. */
+  /** Schedules the revert of an unconfirmed trial for its deadline. */
   #followTrial(): void {
     clearTimeout(this.#trial);
     const rest = firewallTrialRest(this.#host);
-    // What cannot be reverted now, without a quorum for instance, is tried again by the next check.
+    // If a revert fails, for example without quorum, the next periodic check retries it.
     if (rest === undefined || rest === 0) return;
     this.#trial = setTimeout(() => void this.#apply(() => revertFirewallTrial(this.#host)), rest + 50);
   }

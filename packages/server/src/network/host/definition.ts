@@ -1,5 +1,6 @@
 /**
- * Interfaces as /etc/network/interfaces defines them, in the terms of the public API. Reading only; edit.ts writes.
+ * Converts the interface definitions in /etc/network/interfaces to their API representation. See edit.ts for
+ * writing.
  */
 import { isIpv4 } from '@ryokan/api/schema/formats.ts';
 import {
@@ -10,7 +11,7 @@ import {
 } from '@ryokan/api/schema/network.ts';
 import type { IfaceStanza, InterfacesFile } from '../interfaces-file.ts';
 
-/** Options of the file that are API fields of the same meaning: field, then key in the file. */
+/** Maps API fields to the equivalent option keys in the file. */
 export const optionKeys = {
   bridge_ports: 'bridge-ports',
   bridge_stp: 'bridge-stp',
@@ -35,7 +36,7 @@ export interface InterfaceDefinition extends Partial<Record<OptionField, string>
   readonly families: readonly ('inet' | 'inet6')[];
   readonly method: AddressMethod;
   readonly method6: AddressMethod;
-  /** The first address of each family with its prefix length. */
+  /** First IPv4 address with its prefix length. `cidr6` is the first IPv6 address. */
   readonly cidr?: string;
   readonly cidr6?: string;
   readonly gateway?: string;
@@ -47,29 +48,32 @@ export interface InterfaceDefinition extends Partial<Record<OptionField, string>
   readonly ovs_options?: string;
   readonly comments?: string;
   readonly comments6?: string;
-  /** Lines of the stanza that have no field. */
+  /** Stanza lines that have no corresponding field. */
   readonly options?: readonly string[];
   readonly options6?: readonly string[];
 }
 
 /**
- * An option `up` that stands for the method `auto` of IPv6, which ifupdown2 does not have. Without it, the kernel ignores routers on
- * nodes that forward packets themselves.
+ * `up` command that emulates the IPv6 method `auto`, which ifupdown2 lacks. Without it, the kernel ignores
+ * router advertisements on nodes that forward packets.
  */
 export const acceptRouters = 'sysctl -qw net/ipv6/conf/$IFACE/accept_ra=2';
 
-/** Keys in the file that have a field of their own, with `-` for `_`. */
+/** Option keys that map to a field, normalized to use `-` instead of `_`. */
 const known = new Set([
   ...Object.values(optionKeys).map((key) => key.replaceAll('_', '-')),
   ...['address', 'netmask', 'gateway', 'mtu', 'ovs-mtu', 'bridge-vlan-aware', 'vlan-id', 'ovs-type'],
   ...['ovs-options', 'slaves', 'bridge-ports-condone-regex', 'ovs-ports-condone-regex'],
 ]);
 
-/** The stanzas of one interface in one family; ifupdown2 allows `iface name` for both, which counts as `inet`. */
+/**
+ * Returns an interface's stanzas for one family. ifupdown2 also allows `iface name` without a family, which
+ * counts as `inet`.
+ */
 export const stanzasOf = (file: InterfacesFile, name: string, family: 'inet' | 'inet6'): IfaceStanza[] =>
   file.ifaces(name).filter((one) => one.family === family);
 
-/** Every interface that the file defines, except `lo`, in the file's order. */
+/** Returns all interfaces defined in the file except `lo`, in file order. */
 export function definitionsIn(file: InterfacesFile): InterfaceDefinition[] {
   const names = [...new Set(file.ifaces().map(({ name }) => name))];
   return names.filter((name) => name !== 'lo').map((name) => definitionOf(file, name));
@@ -112,7 +116,10 @@ type FamilyFields = Pick<
   'method' | 'method6' | 'cidr' | 'cidr6' | 'gateway' | 'gateway6' | 'comments' | 'comments6'
 >;
 
-/** Method, address, gateway, comments and other lines; the fields of IPv6 end in a 6. */
+/**
+ * Returns the method, address, gateway, comments and extra options for one family. IPv6 field names end in
+ * `6`.
+ */
 function family(file: InterfacesFile, name: string, which: 'inet' | 'inet6'): FamilyFields {
   const end = which === 'inet' ? '' : '6';
   const stanzas = stanzasOf(file, name, which);
@@ -142,7 +149,10 @@ function family(file: InterfacesFile, name: string, which: 'inet' | 'inet6'): Fa
 const methodOf = (word: string | undefined): AddressMethod =>
   addressMethods.find((one) => one === word) ?? (word === 'tunnel' ? 'static' : 'manual');
 
-/** `192.0.2.1/24`, also where the prefix stands as a netmask of its own. */
+/**
+ * Returns the address in CIDR notation, such as `192.0.2.1/24`, using the separate netmask option if
+ * necessary.
+ */
 function withPrefix(
   address: string | undefined,
   netmask: string | undefined,
@@ -153,7 +163,7 @@ function withPrefix(
   return `${address}/${prefix}`;
 }
 
-/** `255.255.255.0` and `24` alike. */
+/** Returns the prefix length for a netmask given as `255.255.255.0` or `24`. */
 export function prefixOf(netmask: string): number {
   if (!isIpv4(netmask)) return Number(netmask);
   return netmask
@@ -168,7 +178,10 @@ interface Vlan {
   readonly device: string;
 }
 
-/** By its options, or by its name: `eno1.5`, and `vlan5` with a raw device. */
+/**
+ * Derives the VLAN ID and parent device from the options or from a name such as `eno1.5`. A name such as
+ * `vlan5` also requires a raw device.
+ */
 function vlanOf(name: string, id: string | undefined, device: string | undefined): Vlan | undefined {
   const [, parent, tag] = /^(.+)\.(\d+)$/.exec(name) ?? [];
   if (parent !== undefined && tag !== undefined && device === undefined)
@@ -191,6 +204,6 @@ function typeOf(
   return name.includes(':') ? 'alias' : 'eth';
 }
 
-/** Words of an option that lists interfaces; `none` and the empty text mean none. */
+/** Splits an option that lists interfaces. `none` and the empty string yield an empty list. */
 export const portsOf = (value: string | undefined): string[] =>
   (value ?? '').split(/[\s,;]+/).filter((word) => word !== '' && word !== 'none');

@@ -1,6 +1,6 @@
 /**
- * /etc/network/interfaces and the draft beside it, `interfaces.new`. Changes go to the draft; only Apply makes it the
- * node's configuration. Unlike in Proxmox VE a draft never takes effect at a boot.
+ * Manages /etc/network/interfaces and its draft, `interfaces.new`. Edits go to the draft and take effect only
+ * when applied. Unlike in Proxmox VE, a draft is never activated at boot.
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -14,9 +14,9 @@ export const interfacesPath = (): string => systemFile('network/interfaces');
 export const draftPath = (): string => `${interfacesPath()}.new`;
 
 export interface NetworkFiles {
-  /** Text of the configuration in effect; undefined where the machine has no such file. */
+  /** Text of the active config, or undefined if the file does not exist. */
   readonly current: string | undefined;
-  /** Text of the draft; undefined without changes. */
+  /** Text of the draft, or undefined if there are no pending changes. */
   readonly draft: string | undefined;
 }
 
@@ -26,7 +26,7 @@ export function readNetworkFiles(): NetworkFiles {
   return { current, draft: draft === current ? undefined : draft };
 }
 
-/** Changes the draft, which begins as a copy of the configuration. What `edit` throws, this rejects with. */
+/** Edits the draft, which starts as a copy of the active config. Rejects if `edit` throws. */
 export async function changeDraft(edit: (file: InterfacesFile) => void): Promise<void> {
   const { current, draft } = readNetworkFiles();
   const file = InterfacesFile.parse(draft ?? current ?? '');
@@ -41,7 +41,10 @@ export function discardDraft(): void {
   rmSync(draftPath(), { force: true });
 }
 
-/** Interfaces that files named by `source` and `source-directory` define: shown, but changed by hand only. */
+/**
+ * Returns the interfaces defined in files included by `source` and `source-directory`. They are displayed but
+ * can only be edited manually.
+ */
 export function sourcedDefinitions(
   file: InterfacesFile,
 ): (InterfaceDefinition & { readonly file: string })[] {
@@ -58,7 +61,10 @@ function sourcedFiles(file: InterfacesFile): string[] {
   });
 }
 
-/** Files that a pattern with `*` and `?` in its last part names. Relative ones stand beside the main file. */
+/**
+ * Expands a glob with `*` and `?` in its last component. Relative patterns are resolved against the main
+ * file's directory.
+ */
 function matching(pattern: string): string[] {
   const path = pattern.startsWith('/etc/')
     ? systemFile(pattern.slice('/etc/'.length))

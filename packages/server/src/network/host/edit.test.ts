@@ -183,7 +183,7 @@ test('refuses what is there, is not there, or is something else', () => {
   expect(errors((file) => changeInterface(file, 'eno2', { mtu: 9000 }, undefined, true))).toBeUndefined();
 });
 
-/** A small generator with a seed, so that a failure can be repeated. */
+/** Returns a seeded pseudorandom generator, so that failures are reproducible. */
 function random(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {

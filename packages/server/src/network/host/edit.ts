@@ -1,6 +1,6 @@
 /**
- * Changes of single interfaces in /etc/network/interfaces, with the fields of the public API. Lines that are not about a
- * changed field stay as a person wrote them.
+ * Edits individual interfaces in /etc/network/interfaces using API fields. Lines unrelated to a changed field
+ * are preserved as written.
  */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
@@ -20,16 +20,19 @@ import {
   stanzasOf,
 } from './definition.ts';
 
-/** What callers can set; a text that lists interfaces may be separated by blanks or commas. */
+/** Fields that callers can set. Interface lists may be separated by spaces or commas. */
 export type InterfaceFields = Partial<Omit<ParamsOf<typeof nodeNetworkCreate>, 'node' | 'iface'>>;
 
-/** Ports of running guests: ifupdown2 takes every port out of a bridge that is neither listed nor matched by this. */
+/**
+ * Pattern for the ports of running guests. ifupdown2 removes every bridge port that is neither listed nor
+ * matched by this pattern.
+ */
 export const guestPorts = '^(tap|veth|fwpr)';
 
 const exists = () => new ParameterError({ iface: msg('network.ifaceExists')`interface already exists` });
 const missing = () => new ParameterError({ iface: msg('network.ifaceMissing')`interface does not exist` });
 
-/** Types that only SDN makes cannot be defined here. */
+/** Returns `type`, or throws if it is a type that only SDN can create. */
 function definable(type: NonNullable<InterfaceFields['type']>): InterfaceType {
   if (type === 'vnet' || type === 'fabric' || type === 'unknown')
     throw new ParameterError({
@@ -40,10 +43,10 @@ function definable(type: NonNullable<InterfaceFields['type']>): InterfaceType {
 
 const isDefined = (file: InterfacesFile, iface: string): boolean => file.ifaces(iface).length > 0;
 
-/** Longest name that the kernel accepts. */
+/** Maximum interface name length that the kernel accepts. */
 const maxName = 15;
 
-/** Throws ParameterError when the file defines the interface already, or when it cannot be made from the fields. */
+/** Adds an interface. Throws ParameterError if it is already defined or the fields are invalid. */
 export function addInterface(file: InterfacesFile, iface: string, fields: InterfaceFields): void {
   if (isDefined(file, iface)) throw exists();
   if (iface.length > maxName)
@@ -58,7 +61,10 @@ export function addInterface(file: InterfacesFile, iface: string, fields: Interf
   if (type === 'OVSBridge') definePorts(file, iface);
 }
 
-/** Device and ID may stand in the name, as in `eno1.5`, or the ID alone, as in `vlan5`. */
+/**
+ * Throws if the VLAN's parent device or ID is missing. The name can supply both (`eno1.5`) or only the ID
+ * (`vlan5`).
+ */
 function demandVlan(file: InterfacesFile, iface: string, fields: InterfaceFields): void {
   if (definitionsIn(file).some((one) => one.iface === iface && one.type === 'vlan')) return;
   throw new ParameterError(
@@ -69,8 +75,8 @@ function demandVlan(file: InterfacesFile, iface: string, fields: InterfaceFields
 }
 
 /**
- * Changes an interface; of a physical one that the file does not define yet, makes the definition. `removed` names
- * fields that go back to their default.
+ * Updates an interface, first creating the definition of a physical interface if the file lacks it. `removed`
+ * lists the fields to reset to their defaults.
  */
 export function changeInterface(
   file: InterfacesFile,
@@ -94,7 +100,10 @@ export function changeInterface(
   if (type === 'OVSBridge') definePorts(file, iface);
 }
 
-/** Removes the definition. Others that name it stay; the checks before Apply tell. */
+/**
+ * Removes an interface's definition. Interfaces that refer to it remain, and validation reports them before
+ * the config is applied.
+ */
 export function removeInterface(file: InterfacesFile, iface: string): void {
   if (!isDefined(file, iface)) throw missing();
   file.setAuto(iface, false);
@@ -110,7 +119,7 @@ export function removeInterface(file: InterfacesFile, iface: string): void {
     );
 }
 
-/** Has every bridge keep the ports of running guests when ifupdown2 loads the file. */
+/** Adds a condone regex to every bridge, so that ifupdown2 keeps the ports of running guests on reload. */
 export function keepGuestPorts(file: InterfacesFile): void {
   for (const { iface, type } of definitionsIn(file)) {
     const key = type === 'OVSBridge' ? 'ovs_ports_condone_regex' : 'bridge-ports-condone-regex';
@@ -125,7 +134,7 @@ type Values = { [K in keyof InterfaceFields]: InterfaceFields[K] | null };
 const given = (fields: InterfaceFields): Values =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
-/** Null for each named field; an address goes with its netmask and its other spelling. */
+/** Maps each field to delete to null. `address` is treated as `cidr`, which also covers the netmask. */
 function cleared(removed: string | undefined): Values {
   const names = splitList(removed ?? '').map((name) =>
     name.replace(/^address(6?)$/, 'cidr$1').replace(/^netmask6?$/, ''),
@@ -133,7 +142,7 @@ function cleared(removed: string | undefined): Values {
   return Object.fromEntries(names.filter((name) => name !== '').map((name) => [name, null]));
 }
 
-/** Options that a new interface of a type has, in the order in which people know them. */
+/** Returns the default options for a new interface of a type, in their conventional order. */
 function firstOptions(type: InterfaceType): (readonly [string, string])[] {
   switch (type) {
     case 'bridge':
@@ -158,7 +167,10 @@ function firstOptions(type: InterfaceType): (readonly [string, string])[] {
   }
 }
 
-/** In the first stanza: with one for IPv6, ifupdown2 would also ask for an address by DHCPv6 where IPv4 has DHCP, and wait for it. */
+/**
+ * Adds or removes the accept_ra command in the interface's first stanza. With a separate inet6 stanza,
+ * ifupdown2 would also wait for DHCPv6 whenever IPv4 uses DHCP.
+ */
 function setAcceptRouters(file: InterfacesFile, iface: string, on: boolean): void {
   for (const [at, stanza] of file.ifaces(iface).entries()) {
     const others = file.values(stanza, 'up').filter((one) => one !== acceptRouters);
@@ -198,7 +210,10 @@ function setFields(file: InterfacesFile, iface: string, type: InterfaceType, fie
 
 const listFields = new Set<OptionField>(['bridge_ports', 'slaves', 'ovs_ports', 'ovs_bonds', 'bridge_vids']);
 
-/** Lists are separated by blanks in the file; a bridge without ports says `none`. */
+/**
+ * Formats a field value for the file. Lists are space-separated, and an empty bridge or bond port list
+ * becomes `none`.
+ */
 function textOf(field: OptionField, type: InterfaceType, value: string | null): string {
   if (value !== null && !listFields.has(field)) return value;
   const list = splitList(value ?? '').join(' ');
@@ -206,7 +221,7 @@ function textOf(field: OptionField, type: InterfaceType, value: string | null): 
   return list === '' && empty ? 'none' : list;
 }
 
-/** `eno1.5` says by its name what it is a VLAN of. */
+/** Returns true if the name already implies the parent device, as in `eno1.5`. */
 const isNamedByParent = (iface: string, parent: string | null): boolean =>
   parent !== null && new RegExp(`^${parent.replace(/[^\w]/g, '\\$&')}\\.\\d+$`).test(iface);
 
@@ -256,14 +271,17 @@ function setFamily(
     file.removeIface(stanza);
 }
 
-/** A backslash at the end of a comment would take the next line along. */
+/** Neutralizes trailing backslashes in a comment, which would otherwise continue it onto the next line. */
 const withoutContinuation = (text: string): string =>
   text
     .split('\n')
     .map((line) => (line.endsWith('\\') ? `${line} .` : line))
     .join('\n');
 
-/** Where the interface has the option already, else in its first stanza; an empty text removes it. */
+/**
+ * Sets an option in the stanza that already has it, or else in the first stanza. An empty string removes the
+ * option.
+ */
 function setOption(file: InterfacesFile, iface: string, key: string, value: string): void {
   const stanzas = file.ifaces(iface);
   const has = (stanza: IfaceStanza) => file.values(stanza, key).length > 0;
@@ -271,7 +289,7 @@ function setOption(file: InterfacesFile, iface: string, key: string, value: stri
   if (stanza) file.setValues(stanza, key, value === '' ? [] : [value]);
 }
 
-/** A VLAN-aware bridge lets all VLANs through unless some are named. */
+/** Sets VLAN awareness. A VLAN-aware bridge allows all VLANs unless `bridge_vids` is given. */
 function setVlanAware(file: InterfacesFile, iface: string, fields: Values): void {
   const { bridge_vlan_aware: aware, bridge_vids: vids } = fields;
   if (aware === undefined) return;
@@ -281,7 +299,7 @@ function setVlanAware(file: InterfacesFile, iface: string, fields: Values): void
   else if (!vids && present === undefined) setOption(file, iface, 'bridge-vids', '2-4094');
 }
 
-/** The VLAN tag of a port is one of the words of `ovs_options`. */
+/** Writes `ovs_options`, which also holds the port's VLAN tag. */
 function setOvsOptions(file: InterfacesFile, iface: string, fields: Values): void {
   if (fields.ovs_tag === undefined && fields.ovs_options === undefined) return;
   const present: Partial<InterfaceDefinition> = definitionsIn(file).find((one) => one.iface === iface) ?? {};
@@ -291,7 +309,10 @@ function setOvsOptions(file: InterfacesFile, iface: string, fields: Values): voi
   setOption(file, iface, 'ovs_options', words.join(' '));
 }
 
-/** ifupdown2 gives a bridge of Open vSwitch those of its ports that say themselves what they are. */
+/**
+ * Updates the stanzas of an Open vSwitch bridge's ports. ifupdown2 attaches only ports whose own stanza
+ * declares them as OVS ports.
+ */
 function definePorts(file: InterfacesFile, bridge: string): void {
   const all = definitionsIn(file);
   const ports = portsOf(all.find(({ iface }) => iface === bridge)?.ovs_ports);
@@ -310,7 +331,7 @@ function definePorts(file: InterfacesFile, bridge: string): void {
   }
 }
 
-/** Open vSwitch wants a port named by its bridge, too. */
+/** Adds a port to its Open vSwitch bridge's `ovs_ports`, because the bridge must list it too. */
 function joinBridge(
   file: InterfacesFile,
   iface: string,

@@ -1,6 +1,6 @@
 /**
- * Devices of running guests on the node's bridges. A reload of the host's network may take them out of their bridge; what
- * they were connected to is read from the kernel before, and restored after.
+ * Saves and restores the bridge membership of running guests' network devices. Reloading the host network can
+ * detach them, so their state is read from the kernel beforehand and restored afterwards.
  */
 import { readdirSync } from 'node:fs';
 import { textOf } from '@ryokan/api/errors.ts';
@@ -18,7 +18,7 @@ export interface GuestPort {
   readonly settings: Pick<TapSettings, 'bridge' | 'tag' | 'trunks'>;
 }
 
-/** As `bridge -json vlan show` prints them; a range has `vlanEnd`. */
+/** An entry in the output of `bridge -json vlan show`. Ranges have `vlanEnd`. */
 interface PortVlans {
   readonly ifname: string;
   readonly vlans: readonly { readonly vlan: number; readonly vlanEnd?: number; readonly flags?: string[] }[];
@@ -26,7 +26,7 @@ interface PortVlans {
 
 const guestPort = /^(?:tap|veth)(\d+)i\d+$/;
 
-/** VMIDs of guests on a bridge, those of its VLANs included. */
+/** Returns the VMIDs of the guests connected to a bridge or its VLAN bridges. */
 export function connectedGuests(bridge: string): number[] {
   const found = allGuestPorts()
     .filter(({ master }) => master === bridge || vlanBridgeOf(master)?.bridge === bridge)
@@ -44,7 +44,7 @@ function allGuestPorts(): { name: string; master: string }[] {
     );
 }
 
-/** Every guest's device that is in a bridge now, with what it is connected to. */
+/** Returns all guest devices that are currently in a bridge, with their bridge and VLAN settings. */
 export async function readGuestPorts(): Promise<GuestPort[]> {
   const found = allGuestPorts();
   if (found.length === 0) return [];
@@ -58,7 +58,7 @@ export async function readGuestPorts(): Promise<GuestPort[]> {
   }));
 }
 
-/** Tag and trunks of each port of VLAN-aware bridges, as they stand in the guest's configuration. */
+/** Returns the tag and trunks of each port on VLAN-aware bridges, in guest config format. */
 async function portVlans(): Promise<Map<string, Pick<TapSettings, 'tag' | 'trunks'>>> {
   const { stdout } = await run('bridge', ['-json', 'vlan', 'show']);
   const ports = stdout.trim() === '' ? [] : (JSON.parse(stdout) as PortVlans[]);
@@ -79,8 +79,9 @@ export function vlanSettings(vlans: PortVlans['vlans']): Pick<TapSettings, 'tag'
 }
 
 /**
- * Connects the devices again that are not connected as they were, and the bridges of VLANs to the present ports. Returns
- * a line for each device that was restored or that could not be; never rejects, because the others need it too.
+ * Reconnects devices whose state differs from `before`, and attaches the VLAN bridges to the current ports.
+ * Returns a message for each device that was restored or failed. A failure does not reject, so the remaining
+ * devices are still restored.
  */
 export async function restoreGuestPorts(before: readonly GuestPort[]): Promise<AnyText[]> {
   const lines: AnyText[] = await refreshVlanBridges().catch((error: unknown) => [textOf(error)]);

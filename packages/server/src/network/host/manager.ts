@@ -1,4 +1,4 @@
-/** Which program configures the host's network. Ryokan changes it only where that is ifupdown2. */
+/** Detects which program manages the host's network. Ryokan changes the network only if it is ifupdown2. */
 import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -7,10 +7,10 @@ import { readTextIfPresent } from '../../host/files.ts';
 import { systemFile } from '../../host/system-files.ts';
 import { draftPath, interfacesPath } from './draft.ts';
 
-/** Why the network of this node can only be looked at; undefined where it can be changed. */
+/** Returns the reason why this node's network is read-only, or undefined if it can be changed. */
 export function readOnlyReason(): Text | undefined {
   const other = otherManager();
-  // With a draft, the migration has begun.
+  // A draft means that the migration to ifupdown2 has started.
   if (other !== undefined && !existsSync(draftPath()))
     return msg(
       'network.otherManager',
@@ -30,14 +30,14 @@ export function readOnlyReason(): Text | undefined {
   return undefined;
 }
 
-/** A value of ifupdown2.conf. */
+/** Returns a setting from ifupdown2.conf. */
 export function ifupdown2Setting(name: string): string | undefined {
   const text = readTextIfPresent(systemFile('network/ifupdown2/ifupdown2.conf')) ?? '';
   const pairs = text.split('\n').map((line) => line.split('='));
   return pairs.findLast(([key]) => key?.trim() === name)?.[1]?.trim();
 }
 
-/** Throws RyokanError 'unsupported' with the reason where the network is read-only. */
+/** Throws RyokanError 'unsupported' with the reason if the network is read-only. */
 export function demandChangeable(): void {
   const reason = readOnlyReason();
   if (reason) throw new RyokanError('unsupported', reason);
@@ -56,7 +56,10 @@ export function hasProgram(name: string): boolean {
 
 export type NetworkManager = 'NetworkManager' | 'netplan' | 'systemd-networkd';
 
-/** By what the managers keep below /run about the interfaces that are theirs. Undefined: ifupdown2, or none. */
+/**
+ * Detects another network manager from its netplan files or its interface state under /run. Returns undefined
+ * if ifupdown2 or nothing manages the network.
+ */
 export function otherManager(): NetworkManager | undefined {
   if (filesIn(systemFile('netplan')).some((name) => name.endsWith('.yaml'))) return 'netplan';
   if (manages('/run/NetworkManager/devices', /^managed=true$/m)) return 'NetworkManager';
@@ -65,7 +68,10 @@ export function otherManager(): NetworkManager | undefined {
   return undefined;
 }
 
-/** The files are named by the interface's number; those of guests and of the loopback say nothing. */
+/**
+ * Returns true if a manager's state file for a physical interface matches `pattern`. The files are named by
+ * interface index. Guest and loopback interfaces are ignored.
+ */
 const manages = (folder: string, sign: RegExp): boolean => {
   const physical = filesIn('/sys/class/net')
     .filter((name) => existsSync(`/sys/class/net/${name}/device`) || isCable(name))
@@ -75,13 +81,16 @@ const manages = (folder: string, sign: RegExp): boolean => {
   );
 };
 
-/** As /sys has it. */
+/** Value of the sysfs `type` attribute for Ethernet. */
 const ethernet = '1';
 
 const attribute = (name: string, key: string): string | undefined =>
   readTextIfPresent(`/sys/class/net/${name}/${key}`)?.trim();
 
-/** Such as the only interface of a node in a container: an end of a virtual cable, and not the one of a guest. */
+/**
+ * Returns true for a veth that belongs to the node rather than a guest, such as the only interface of a node
+ * running in a container.
+ */
 const isCable = (name: string): boolean =>
   !/^(vet|fw|ifb|dummy|ovs-)/.test(name) &&
   attribute(name, 'type') === ethernet &&

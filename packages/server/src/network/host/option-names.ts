@@ -1,6 +1,7 @@
 /**
- * Options of interfaces that ifupdown2 knows, as `ifquery --syntax-help` lists them, with those of Open vSwitch, of interfaces(5) and of
- * resolvconf. It ignores all others, and then a mistyped `address` costs the node its address.
+ * Interface options that ifupdown2 knows (from `ifquery --syntax-help`), plus those of Open vSwitch,
+ * interfaces(5) and resolvconf. ifupdown2 ignores all others, so a mistyped `address` would leave the node
+ * without an address.
  */
 import { nearest } from '@ryokan/api/nearest.ts';
 
@@ -31,10 +32,13 @@ xfrm-physdev
     .trim()
     .split(/\s+/),
 );
-/** What begins a definition is taken for an option when it is mistyped. */
+/** Stanza keywords are included because a mistyped one is parsed as an option. */
 const beginnings = ['iface', 'auto'];
 
-/** The option that was probably meant; undefined for known ones, and for those of somebody's own scripts. */
+/**
+ * Suggests the option that `key` is probably a typo of. Returns undefined for known options and for those
+ * without a close match, such as options for custom scripts.
+ */
 export function meantOption(key: string): string | undefined {
   const name = key.replaceAll('_', '-');
   return known.has(name) ? undefined : nearest(name, [...known, ...beginnings], 1)[0];

@@ -1,4 +1,7 @@
-/** The node's network as it will be: the draft or the configuration in effect, checked against the node. */
+/**
+ * Loads the node's network config (the draft if there is one, otherwise the active config) and validates it
+ * against the node.
+ */
 import { readFileSync } from 'node:fs';
 import { interfaces, type NetworkInterface } from '../bridge.ts';
 import { InterfacesFile } from '../interfaces-file.ts';
@@ -12,10 +15,10 @@ import { syntaxComplaint } from './syntax.ts';
 
 export interface HostNetwork {
   readonly links: readonly NetworkInterface[];
-  /** Of all files, with the draft's instead of the main one's. */
+  /** Definitions from the main file, or its draft if there is one, and from all included files. */
   readonly definitions: readonly (InterfaceDefinition & { readonly file?: string })[];
   readonly current: string;
-  /** Undefined without pending changes. */
+  /** Undefined if there are no pending changes. */
   readonly draft: string | undefined;
 }
 
@@ -29,13 +32,17 @@ function allDefinitions(text: string): HostNetwork['definitions'] {
   return [...definitionsIn(file), ...sourcedDefinitions(file)];
 }
 
-/** Problems of the draft, or of the configuration in effect. `clusterAddress`: where other nodes reach this one. */
+/**
+ * Validates the draft, or the active config if there is no draft. `clusterAddress` is the address at which
+ * other nodes reach this one.
+ */
 export async function problemsOf(
   network: HostNetwork,
   clusterAddress: string | undefined,
 ): Promise<NetworkProblem[]> {
   const { links, definitions, current, draft } = network;
-  // The file is as it was then, and what it lacks is in the manager's own.
+  // Skip validation when migrating back. The draft is the original file, and the rest of the config is in the
+  // manager's own files.
   if (pendingManagerChange()?.to === 'manager') return [];
   const before = allDefinitions(current);
   const bridges = before.filter(({ type }) => /^(OVSB|b)ridge$/.test(type)).map(({ iface }) => iface);
@@ -45,7 +52,8 @@ export async function problemsOf(
   const found = networkProblems(definitions, {
     file,
     unknownLines,
-    // Those that only the configuration in effect makes go with it.
+    // Exclude virtual interfaces that the active config defines, because they exist only as long as they stay
+    // defined.
     present: links
       .filter(({ name }) => isPhysical(name) || !before.some(({ iface }) => iface === name))
       .map(({ name }) => name),
@@ -57,7 +65,7 @@ export async function problemsOf(
     manyVlanAware: ifupdown2Setting('multiple_vlan_aware_bridge_support') === '1',
   });
   const all = complaint ? [...found, { severity: 'error' as const, text: complaint }] : found;
-  // Other warnings are about what a change would do.
+  // Without a draft, drop the other warnings, because they describe the effects of a change.
   return draft === undefined
     ? all.filter((one) => isError(one) || one.text.id === 'network.unknownOption')
     : all;
@@ -66,7 +74,10 @@ export async function problemsOf(
 const addressesOf = (definitions: readonly InterfaceDefinition[]): (string | undefined)[] =>
   definitions.flatMap(({ cidr, cidr6 }) => [cidr?.split('/')[0], cidr6?.split('/')[0]]);
 
-/** Hardware, or the node's end of a virtual cable: an interface that exists without being defined. */
+/**
+ * Returns true for an interface that exists without being defined, such as a physical NIC or the node's end
+ * of a veth pair.
+ */
 export function isPhysical(name: string): boolean {
   try {
     const kind = readFileSync(`/sys/class/net/${name}/uevent`, 'utf8');

@@ -1,13 +1,16 @@
 /**
- * Names of physical interfaces, tied to their MAC addresses: without that, another card in the machine or another kernel may give
- * eno1 a new name, and the configuration would speak of an interface that is gone.
+ * Pins the names of physical interfaces to their MAC addresses. Otherwise a new card or kernel could rename
+ * an interface such as eno1, and the config would refer to one that no longer exists.
  */
 import { existsSync } from 'node:fs';
 import { readTextIfPresent } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
 
-/** As `ip -json link` prints it: `permaddr` only where the interface has another address now, as ports of a bond have. */
+/**
+ * An entry in the output of `ip -json link`. `permaddr` is present only if the current address differs from
+ * it, as on bond ports.
+ */
 export interface Link {
   readonly ifname: string;
   readonly link_type: string;
@@ -17,7 +20,10 @@ export interface Link {
 
 const fileOf = (name: string): string => systemFile(`systemd/network/50-ryokan-${name}.link`);
 
-/** systemd.link(5); the type keeps bridges and VLANs out, which have the address of their port. */
+/**
+ * Returns a systemd.link(5) file. Matching on the type excludes bridges and VLANs, which share their port's
+ * MAC address.
+ */
 const linkFile = (
   name: string,
   mac: string,
@@ -30,7 +36,7 @@ Type=ether
 Name=${name}
 `;
 
-/** Names with their addresses, without addresses that two interfaces share: they tell nobody apart. */
+/** Maps interface names to MAC addresses, omitting addresses that several interfaces share. */
 export function pinnable(links: readonly Link[]): ReadonlyMap<string, string> {
   const macs = links.map(({ permaddr, address = '' }) => permaddr ?? address);
   return new Map(
@@ -43,14 +49,14 @@ export function pinnable(links: readonly Link[]): ReadonlyMap<string, string> {
   );
 }
 
-/** The kernel has made the address up, so that the next boot brings another one. */
+/** Returns true if the kernel generated a random MAC address, which changes on every boot. */
 const isRandom = (name: string): boolean =>
   readTextIfPresent(`/sys/class/net/${name}/addr_assign_type`)?.trim() === '1';
 
-/** A part of a physical interface for a guest (SR-IOV): it comes and goes, with any address. */
+/** Returns true for an SR-IOV virtual function, which is created dynamically and has no stable address. */
 const isVirtual = (name: string): boolean => existsSync(`/sys/class/net/${name}/device/physfn`);
 
-/** Ties the names of all physical interfaces that they have now. Resolves with those that were not tied before. */
+/** Pins the current names of all physical interfaces. Resolves with the newly pinned names. */
 export async function pinNames(): Promise<string[]> {
   const { stdout } = await run('ip', ['-json', 'link']);
   const links = (JSON.parse(stdout) as Link[]).filter(
@@ -63,7 +69,7 @@ export async function pinNames(): Promise<string[]> {
     await writeSystemFile(fileOf(name), text);
     written.push(name);
   }
-  // Drivers that the initial RAM disk loads have their names from the copy in there.
+  // Interfaces whose drivers load from the initramfs are named by its copy of the link files.
   if (written.length > 0 && existsSync('/usr/sbin/update-initramfs'))
     await run('update-initramfs', ['-u'], { timeout: 600_000 });
   return written;

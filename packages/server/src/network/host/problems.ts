@@ -1,4 +1,7 @@
-/** What is wrong with a network configuration, found before it is applied. Pure: facts about the node are passed in. */
+/**
+ * Validates a network config before it is applied. All functions are pure and take facts about the node as
+ * input.
+ */
 import { isIpv4 } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type AddressRange, parseAddress } from '../firewall/address.ts';
@@ -6,7 +9,7 @@ import { type InterfaceDefinition, portsOf } from './definition.ts';
 import { meantOption } from './option-names.ts';
 
 export interface NetworkProblem {
-  /** An error keeps the configuration from being applied. */
+  /** An error prevents the config from being applied. */
   readonly severity: 'error' | 'warning';
   readonly text: Text;
   readonly iface?: string;
@@ -15,27 +18,29 @@ export interface NetworkProblem {
 export const isError = ({ severity }: NetworkProblem): boolean => severity === 'error';
 
 export interface NodeNetworkFacts {
-  /** Path of the file that the configuration stands in, and its lines that are not understood. */
+  /** Path of the config file. `unknownLines` lists the lines in it that cannot be parsed. */
   readonly file: string;
   readonly unknownLines?: readonly { readonly line: number; readonly text: string }[];
-  /** Physical interfaces and others that no file defines. */
+  /** Existing interfaces that need no definition, such as physical ones. */
   readonly present: readonly string[];
   /** Bridges that running guests are connected to. */
   readonly guestBridges: readonly string[];
-  /** Address by which the other nodes of the cluster reach this one. */
+  /** Address at which the other cluster nodes reach this node. */
   readonly clusterAddress?: string | undefined;
-  /** The configuration in effect has a default gateway, or DHCP that may bring one. */
+  /** True if the active config has a default gateway or uses DHCP, which may provide one. */
   readonly hadGateway: boolean;
-  /** ifupdown2 accepts several VLAN-aware bridges. */
+  /** True if ifupdown2 is configured to allow multiple VLAN-aware bridges. */
   readonly manyVlanAware?: boolean;
-  /** The programs that ifupdown2 starts for DHCP and for Open vSwitch. */
+  /** Whether the programs that ifupdown2 needs for DHCP and Open vSwitch are installed. */
   readonly hasDhcpClient?: boolean;
   readonly hasOpenVSwitch?: boolean;
 }
 
 type Report = (severity: NetworkProblem['severity'], text: Text, iface?: string) => void;
 
-/** `all`: every definition, those of other files included. */
+/**
+ * Returns all problems in a config. `all` must contain every definition, including those from included files.
+ */
 export function networkProblems(
   all: readonly InterfaceDefinition[],
   facts: NodeNetworkFacts,
@@ -87,7 +92,7 @@ function optionProblems({ iface, options = [], options6 = [] }: InterfaceDefinit
   }
 }
 
-/** Interfaces that this one is made of. */
+/** Returns the member ports of a bridge or bond. */
 const partsOf = (one: InterfaceDefinition): string[] => [
   ...portsOf(one.bridge_ports),
   ...portsOf(one.slaves),
@@ -141,7 +146,7 @@ const dhcpOf = (one: InterfaceDefinition): string | undefined =>
 
 const defaultMtu = 1500;
 
-/** What is built on others cannot send larger packets than they do. */
+/** Reports an interface whose MTU exceeds that of an underlying interface. */
 function mtuProblems(
   one: InterfaceDefinition,
   byName: ReadonlyMap<string, InterfaceDefinition>,
@@ -150,7 +155,7 @@ function mtuProblems(
   const below = [...partsOf(one), ...(one['vlan-raw-device'] ? [one['vlan-raw-device']] : [])];
   for (const name of below) {
     const lower = byName.get(name)?.mtu ?? defaultMtu;
-    // A bond gives its ports its own MTU.
+    // A bond sets its own MTU on its ports.
     if (one.mtu === undefined || one.mtu <= lower || one.type === 'bond') continue;
     report(
       'error',
@@ -273,7 +278,10 @@ function vlanProblems(
     );
 }
 
-/** Is the node still reachable, and by whom? */
+/**
+ * Reports changes that would make the node unreachable for users or cluster peers, or would disconnect
+ * guests.
+ */
 function reachProblems(all: readonly InterfaceDefinition[], facts: NodeNetworkFacts, report: Report): void {
   const addresses = all.flatMap(({ cidr, cidr6 }) => [cidr, cidr6]).filter((one) => one !== undefined);
   const automatic = all.some((one) => dhcpOf(one) !== undefined || one.method6 === 'auto');

@@ -1,15 +1,16 @@
-/** What ifupdown2 itself finds wrong with a configuration, without loading it. */
+/** Runs ifupdown2's own syntax check on a config without loading it. */
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
 
-/** Exit code of ifupdown2 while another call of it is at work. */
+/** Exit code of ifupdown2 when another instance is running. */
 export const busy = 89;
 
 let last: { readonly text: string; readonly complaint: Text | undefined } | undefined;
 
 /**
- * Undefined when it accepts the file. It needs half a second, so it is asked once for each `text`. Its warnings are no complaint:
- * `bridge-ports none`, which everybody writes, is one of them.
+ * Returns ifupdown2's error message, or undefined if it accepts the file. The check takes half a second, so
+ * the result for the last `text` is cached. Warnings are ignored, because even the common `bridge-ports none`
+ * causes one.
  */
 export async function syntaxComplaint(path: string, text: string): Promise<Text | undefined> {
   if (last?.text === text) return last.complaint;

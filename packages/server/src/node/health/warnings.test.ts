@@ -28,7 +28,7 @@ test('a node warns of its configuration store long before changes stop', () => {
   expect(warningsOf({ fsync: 150 })).toEqual(['cluster-disk-slow warning']);
   expect(warningsOf({ used: 510 })).toEqual(['cluster-store-full warning']);
   expect(warningsOf({ used: 810 })).toEqual(['cluster-store-full danger']);
-  // What only the file has too much is given back by itself.
+  // A large file alone causes no warning, because its unused space is reclaimed automatically.
   expect(warningsOf({ size: 900 })).toEqual([]);
   const inDays = (days: number) => warningsOf({ certificateExpiry: Date.now() / 1000 + days * day });
   expect(inDays(20)).toEqual(['cluster-certificate warning']);

@@ -1,4 +1,4 @@
-/** What a person should know or mend on this node. */
+/** Collects the warnings about this node that an administrator should know about or fix. */
 import { readdirSync } from 'node:fs';
 import { daysUntilFull } from '@ryokan/api/forecast.ts';
 import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
@@ -12,7 +12,7 @@ import { isBridge } from '../../network/bridge.ts';
 import { type FirewallState, firewallState } from '../../network/firewall/guard.ts';
 import { readableSize } from '../../storage/images/image-names.ts';
 
-/** Share of a storage from which on people are told. */
+/** Used fraction of a storage at which a warning is shown. */
 const nearlyFull = 0.8;
 
 export interface NodeWarning {
@@ -20,7 +20,7 @@ export interface NodeWarning {
   readonly severity: 'info' | 'warning' | 'danger';
   readonly text: string;
   readonly texts?: TextsByProperty;
-  /** Id of the method that mends it. */
+  /** ID of the API method that fixes the problem. */
   readonly action?: string;
 }
 
@@ -86,7 +86,7 @@ function spaceWarnings({ free, onReserve }: NodeSpace, folder: string): NodeWarn
   return [warning('disk-nearly-full', 'warning', text)];
 }
 
-/** Storages that fill up; guests on a full thin pool lose what they write. */
+/** Returns warnings for storages that are filling up. Guests on a full thin pool lose writes. */
 export function storageWarnings({
   sampler,
   storage,
@@ -129,11 +129,11 @@ function metadataWarning(
   return warning(`storage-${name}-metadata`, share >= 0.95 ? 'danger' : 'warning', text);
 }
 
-/** Times in ms: a tenth of the time after which the others elect a new leader. */
+/** Fsync latency in ms above which a warning is shown. This is one tenth of the etcd election timeout. */
 const slowWrites = 100;
 const monthSeconds = 30 * 24 * 3600;
 
-/** About this node's member of etcd. */
+/** Returns warnings about this node's etcd member. */
 export function storeWarnings(member: MemberHealth | undefined): NodeWarning[] {
   if (!member?.state) return [];
   const { fsync = 0, used, quota, certificateExpiry = Number.POSITIVE_INFINITY } = member.state;

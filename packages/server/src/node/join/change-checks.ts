@@ -1,4 +1,4 @@
-/** What is looked at before this node creates or leaves a cluster, or removes another node from it. */
+/** Preflight checks that run before this node creates or leaves a cluster, or removes another node. */
 import { createServer } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -33,7 +33,7 @@ import {
 type Report = (result: Check) => void;
 type Parts = Pick<Services, 'membership' | 'settings' | 'paths' | 'store' | 'storage'>;
 
-/** Rejects with 'state' when one of the checks says that it cannot be done. */
+/** Throws 'state' if any of the checks reported an error. */
 export function demandPossible(checks: readonly Check[]): void {
   const failed = checks.filter(({ state }) => state === 'error').map(({ text }) => text);
   if (failed.length > 0)
@@ -46,7 +46,7 @@ export async function checkFounding(
   report: Report,
 ): Promise<void> {
   report(await checkOwnName(settings.node));
-  // A member that an interrupted attempt has left gives way.
+  // Skip the port check if an interrupted attempt left etcd running, because that instance will be replaced.
   const ports = membership.runsEtcd ? [] : [clientPort, peerPort];
   for (const address of addressesOf(self)) report(await checkLink(address, settings.listen, ports));
   report(await checkEtcd());
@@ -61,7 +61,10 @@ export async function checkFounding(
   );
 }
 
-/** An address by which the others are to reach this node: its API answers there, and etcd can. */
+/**
+ * Checks an address that other nodes will use to reach this one. It must be local, the API must listen on it,
+ * and the given etcd ports must be free.
+ */
 export async function checkLink(address: string, listen: string, ports: readonly number[]): Promise<Check> {
   if (!isOwnAddress(address))
     return check('error', msg('preflight.foreignAddress')`Address: this machine does not have ${address}`);
@@ -102,7 +105,10 @@ async function checkEtcd(): Promise<Check> {
   }
 }
 
-/** `how`: the node leaves with its guests, or the others remove it and keep the configuration of its guests. */
+/**
+ * Checks that a node can leave the cluster. `how` is 'left' if the node takes its guests with it, or
+ * 'removed' if the other nodes remove it and keep its guest configs.
+ */
 export async function checkDeparture(
   parts: Parts,
   { name, how }: { readonly name: string; readonly how: 'removed' | 'left' },
@@ -117,7 +123,7 @@ export async function checkDeparture(
   const rest = [...allMembers(members)].filter(([other]) => other !== name && other !== settings.node);
   const answers = rest.map(async ([other, member]) => {
     const reached = await checkMember(other, addressesOf(member), voters.includes(other));
-    // It learns of the change when it is back.
+    // An unreachable member is only a warning. It learns of the change when it comes back.
     if (reached.state === 'error') return [check('warning', reached.text)];
     return member.port === 0 ? [reached] : [reached, ...(await clockOf(member))];
   });
@@ -127,7 +133,10 @@ export async function checkDeparture(
   report(checkRemainingVotes(members, name));
 }
 
-/** By the header Date, which has whole seconds, of a question that needs no login. */
+/**
+ * Checks a member's clock using the Date header of an unauthenticated request. The header has a resolution of
+ * one second.
+ */
 async function clockOf(member: NodeAddress): Promise<Check[]> {
   const sent = Date.now();
   const url = `/api2/json/cluster/config/former?authority=${'0'.repeat(64)}`;
@@ -163,7 +172,10 @@ async function checkRemoved({ store }: Parts, members: Members, name: string): P
   return found;
 }
 
-/** The cluster forgets the guests that leave, and may give their VMIDs to others. */
+/**
+ * Warns about departing guests that have disks on shared storage. The cluster forgets these guests and may
+ * reuse their VMIDs.
+ */
 async function checkGuestsThatLeave({ store, settings, storage }: Parts): Promise<readonly Check[]> {
   const shared: string[] = [];
   for (const { storage: id } of storage.configs()) if ((await storage.summary(id)).shared) shared.push(id);

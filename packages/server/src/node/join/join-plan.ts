@@ -1,6 +1,6 @@
 /**
- * What has to change so that the configuration of a joining node fits into that of its cluster. Nothing is touched here: the
- * plan is shown first, and `merged-documents.ts` then writes what it says.
+ * Plans the changes needed to merge a joining node's config into the cluster's. This module writes nothing.
+ * The plan is shown to the user first, and `merged-documents.ts` then applies it.
  */
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { adminUser } from '../../access/initialize.ts';
@@ -14,7 +14,7 @@ import { parseStorageConfig } from '../../storage/storage-config.ts';
 
 export type Documents = Pick<ConfigStore, 'get' | 'list'>;
 
-/** Old names to new ones. */
+/** Maps from old names to new names. */
 export interface Renames {
   readonly vmids: ReadonlyMap<number, number>;
   readonly storages: ReadonlyMap<string, string>;
@@ -25,11 +25,11 @@ export interface Renames {
 
 export interface JoinPlan {
   readonly renames: Renames;
-  /** What keeps the node from joining until somebody has changed it. */
+  /** Problems that the user must fix before the node can join. */
   readonly blockers: readonly Text[];
-  /** Conflicts, each with how it is going to be resolved. */
+  /** Conflicts, each with its planned resolution. */
   readonly conflicts: readonly Text[];
-  /** What else changes for those who use the node. */
+  /** Other changes that affect the node's users. */
   readonly notes: readonly Text[];
 }
 
@@ -78,7 +78,7 @@ export function planJoin(parts: PlanParts): JoinPlan {
 
 const usersOf = (store: Documents): UserConfig => parseUserConfig(store.get('user.cfg')?.text ?? '');
 
-/** Whether permissions on a path concern only what this node brings along. */
+/** Returns whether an ACL path covers only resources that the joining node brings into the cluster. */
 export function isWithinNode(path: string, { node, own }: Pick<PlanParts, 'node' | 'own'>): boolean {
   const [, kind = '', id = ''] = path.split('/');
   if (kind === 'vms') return own.get(`vmlist/${id}`) !== undefined;
@@ -86,7 +86,10 @@ export function isWithinNode(path: string, { node, own }: Pick<PlanParts, 'node'
   return (kind === 'storage' || kind === 'pool') && id !== '' && id !== 'local';
 }
 
-/** Every node has this user from its first start; that it manages everything is no news. */
+/**
+ * Returns whether the ACL entry is only the default grant to the admin user. Every node has this entry, so it
+ * needs no note.
+ */
 function isDefaultAccess(users: UserConfig, path: string): boolean {
   const entry = users.acl.get(path);
   return path === '/' && entry?.groups.size === 0 && [...entry.users.keys()].every((id) => id === adminUser);
@@ -126,7 +129,7 @@ function nameOfGuest(own: Documents, vmid: number): string {
   return /^(?:name|hostname): (\S+)/m.exec(text ?? '')?.[1] ?? 'guest';
 }
 
-/** Properties that say how a storage is used, not where it is. */
+/** Properties that describe how a storage is used rather than where it is located. */
 const usage = new Set([
   ...['bwlimit', 'content', 'content-dirs', 'disable', 'format', 'maxfiles', 'nodes', 'preallocation'],
   ...['prune-backups', 'shared', 'max-protected-backups', 'mkdir', 'create-base-path', 'create-subdirs'],
@@ -184,12 +187,16 @@ function planJobs({ node, own, cluster }: PlanParts, conflicts: Text[]): Map<str
   return renames;
 }
 
-/** Members of a group here must not get the permissions of a group there that has the same name by chance. */
+/**
+ * Renames conflicting groups, so that local members do not gain the permissions of an unrelated cluster group
+ * with the same name.
+ */
 function planGroups(node: string, users: UserConfig, theirs: UserConfig, conflicts: Text[]) {
   const names = new Set([...theirs.groups.keys(), ...users.groups.keys()]);
   const renames = new Map<string, string>();
   for (const [id, group] of users.groups) {
-    // A node that comes back brings what it had from this cluster.
+    // An identical group is not a conflict. A rejoining node still has the groups that it got from this
+    // cluster.
     const there = theirs.groups.get(id);
     if (!there || sameGroup(group, there)) continue;
     const name = freeName(id, node, names);
@@ -223,7 +230,7 @@ function planRoles(node: string, users: UserConfig, theirs: UserConfig, conflict
 
 function planUsers(users: UserConfig, theirs: UserConfig, conflicts: Text[]): void {
   for (const [id, user] of users.users) {
-    // Users of other realms are the same people everywhere.
+    // Only the pve realm can conflict. In other realms, the same ID means the same person on every node.
     if (!id.endsWith('@pve') || id === adminUser || !theirs.users.has(id)) continue;
     if (sameUser(user, theirs.users.get(id))) continue;
     conflicts.push(

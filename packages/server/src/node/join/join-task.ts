@@ -1,6 +1,6 @@
 /**
- * A node joins a cluster. Up to the moment in which the cluster's configuration takes the place of its own, everything can be
- * taken back, and is when the task fails or the machine loses power; from then on the node is a member.
+ * Task that joins this node to a cluster. Until the cluster config replaces the node's own, a task failure or
+ * power loss rolls everything back. After that point the node is a member.
  */
 import { rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -36,12 +36,12 @@ export function joinUndos(undos: UndoTable, { membership }: Pick<Services, 'memb
 export interface JoinRequest {
   readonly target: JoinTarget;
   readonly self: Self;
-  /** Conflicts may be resolved as planned. */
+  /** True if the user agrees to resolve conflicts as planned. */
   readonly resolve: boolean;
   readonly force: boolean;
 }
 
-/** Looks at everything that a join needs, and plans it; `report` gets each result as it comes. */
+/** Runs the preflight checks and plans the join. `report` is called with each result as it arrives. */
 export async function prepareJoin(
   services: Pick<Services, 'store' | 'settings' | 'paths'>,
   { target, self }: Pick<JoinRequest, 'target' | 'self'>,
@@ -103,7 +103,7 @@ export async function joinCluster(
   );
   await membership.enter(admission.endpoints, (cluster) => bring(services, plan.renames, cluster));
   task.keep();
-  // The users are those of the cluster now, so that this password is nobody's.
+  // The node now uses the cluster's users, so its initial password is no longer valid.
   await rm(paths.initialPassword, { force: true });
   task.log(msg('join.done')`'${settings.node}' is a node of the cluster '${admission.cluster}'`);
   for (const vmids of plan.renames.vmids) await renameVolumes({ ...services, store }, vmids, task);
@@ -124,7 +124,10 @@ function demandResolved(blockers: readonly Text[], plan: JoinPlan, resolve: bool
     );
 }
 
-/** Writes what comes along. The node's own configuration is not touched, so this can be repeated or taken back. */
+/**
+ * Writes the node's documents to the cluster store. The node's own config is not modified, so this can be
+ * retried or rolled back.
+ */
 async function bring({ store, settings }: Services, renames: Renames, cluster: ConfigStore): Promise<void> {
   const { node } = settings;
   const parts = { node, own: store, cluster };
@@ -146,7 +149,7 @@ async function bring({ store, settings }: Services, renames: Renames, cluster: C
   }
 }
 
-/** A VMID that another node has taken since the plan was made must not be taken from it. */
+/** Returns commit conditions that protect VMIDs which another node has claimed since the plan was made. */
 function conditionsFor(writes: readonly Write[], cluster: ConfigStore, node: string) {
   return writes
     .filter(({ path }) => path.startsWith('vmlist/'))

@@ -1,4 +1,7 @@
-/** The documents of a cluster with what a joining node brings along; pure, so that it can be repeated at any time. */
+/**
+ * Merges a joining node's documents into the cluster's. The functions are pure, so the merge can be repeated
+ * at any time.
+ */
 
 import { formatShadow, parseShadow } from '../../access/access-documents.ts';
 import { formatTokenSecrets, parseTokenSecrets } from '../../access/auth/token-secrets.ts';
@@ -19,10 +22,10 @@ import { type Documents, isWithinNode, type PlanParts, type Renames, storagesOf 
 
 type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
 
-/** Documents that belong together, to be written in one transaction. */
+/** Related documents that must be written in one transaction. */
 export type Batch = readonly Write[];
 
-/** What everybody shares; undefined texts stay as the cluster has them. */
+/** Returns the writes for cluster-wide documents. Documents that the merge does not change are omitted. */
 export function sharedDocuments(parts: Parts, renames: Renames): Batch {
   const { own, cluster } = parts;
   const merged: [path: string, text: string | undefined][] = [
@@ -42,7 +45,7 @@ export function sharedDocuments(parts: Parts, renames: Renames): Batch {
   );
 }
 
-/** The documents of the node itself, then those of each guest. */
+/** Returns one batch with the node's own documents, followed by one batch per guest. */
 export function ownDocuments({ node, own }: Parts, renames: Renames): Batch[] {
   const guests = own.list('vmlist/').map(({ path, text }): Batch => {
     const vmid = Number(path.slice('vmlist/'.length));
@@ -63,13 +66,17 @@ export function ownDocuments({ node, own }: Parts, renames: Renames): Batch[] {
   return [rest.map(({ path, text }) => ({ path, text })), ...guests];
 }
 
-/** Volume IDs in a guest's configuration: at the start of a value, or of one of its parts. */
+/**
+ * Renames storages in the volume IDs of a guest config. A volume ID is matched at the start of a value or of
+ * one of its parts.
+ */
 export function renameStorages(text: string, { storages }: Pick<Renames, 'storages'>): string {
   const renamed = (line: string): string =>
     line.replace(/(^[a-z]+\d*: |[,=])([A-Za-z][\w.-]+)(?=:\S)/g, (whole, before: string, storage: string) =>
       storages.has(storage) ? `${before}${storages.get(storage)}` : whole,
     );
-  // Descriptions are people's, and a MAC address looks like a volume.
+  // Skip descriptions, which are free text, and network devices, because a MAC address looks like a volume
+  // ID.
   const isOther = (line: string): boolean => line.startsWith('#') || /^net\d+: /.test(line);
   return text
     .split('\n')
@@ -93,7 +100,7 @@ function mergeStorages({ node, own, cluster }: Parts, { storages }: Renames): st
   const added = mine
     .map((one) => ({ ...one, storage: storages.get(one.storage) ?? one.storage }))
     .filter(({ storage }) => !known.has(storage))
-    // The other nodes do not have it, or nobody has said so.
+    // Restrict the storage to this node, because the other nodes are not known to have it.
     .map((one) => ({ ...one, properties: { ...one.properties, nodes: node } }));
   return formatStorageConfig([...theirs, ...added]);
 }
@@ -121,14 +128,14 @@ const sectionsOf = (store: Documents, path: string): Section[] => parseSections(
 const mergeSections = ({ own, cluster }: Parts, path: string): string | undefined =>
   addSections(sectionsOf(cluster, path), sectionsOf(own, path));
 
-/** Undefined: there is nothing to add. */
+/** Appends the node's sections that the cluster lacks. Returns undefined if there is nothing to add. */
 function addSections(theirs: readonly Section[], mine: readonly Section[]): string | undefined {
   const known = new Set(theirs.map(({ id }) => id));
   const added = mine.filter(({ id }) => !known.has(id));
   return added.length === 0 ? undefined : formatSections([...theirs, ...added]);
 }
 
-/** A mapping has a line for each node. */
+/** Merges resource mappings, which have one `map` line per node. */
 function mergeMappings({ node, own, cluster }: Parts, path: string): string | undefined {
   const mine = sectionsOf(own, path);
   if (mine.length === 0) return undefined;
@@ -158,7 +165,10 @@ function mergeApprovals(own: Documents, cluster: Documents, renames: Renames): s
   return `${JSON.stringify(merged, null, 1)}\n`;
 }
 
-/** Users, groups, roles and pools that the cluster lacks, and permissions on what the node brings along. */
+/**
+ * Merges the users, groups, roles and pools that the cluster lacks, along with the permissions on the node's
+ * own resources.
+ */
 function mergeAccess(parts: Parts, renames: Renames): [path: string, text: string][] {
   const { own, cluster } = parts;
   const text = (store: Documents, path: string) => store.get(path)?.text ?? '';
@@ -182,7 +192,7 @@ function mergeAccess(parts: Parts, renames: Renames): [path: string, text: strin
     all.pools.set(id, pool);
   }
   const isAdded = new Set(added.map(([id]) => id));
-  // Of the realm pve, a user of the same name can be somebody else.
+  // In the pve realm, a cluster user with the same name may be a different person.
   const keeps = (id: string) => isAdded.has(id) || (all.users.has(id) && !id.endsWith('@pve'));
   const rolesOf = (flags: RoleFlags): RoleFlags =>
     new Map([...flags].map(([role, propagate]) => [renames.roles.get(role) ?? role, propagate]));

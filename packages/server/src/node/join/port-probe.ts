@@ -1,12 +1,12 @@
-/** Whether a port of another machine can be reached; what listens there does not matter. */
+/** Probes whether a TCP port on another host is reachable, regardless of which service listens on it. */
 import { connect } from 'node:net';
 import { errorCode } from '../../host/files.ts';
 
 const patience = 3000;
 
 /**
- * Milliseconds until the answer; undefined when none came. A refusal is an answer too, as etcd may not run there yet; with `listening`
- * it is none.
+ * Returns the response time in ms, or undefined if there is no response. A refused connection counts as a
+ * response, because etcd may not be running there yet. With `listening`, only an accepted connection counts.
  */
 export function reach(host: string, port: number, listening = false): Promise<number | undefined> {
   return new Promise((resolve) => {

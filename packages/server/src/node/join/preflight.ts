@@ -1,4 +1,7 @@
-/** What is looked at before a node joins or creates a cluster, so that problems show before anything changes. */
+/**
+ * Preflight checks that run before a node joins or creates a cluster, so that problems are found before
+ * anything changes.
+ */
 import { lookup } from 'node:dns/promises';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -24,21 +27,21 @@ export interface Check {
 /** Version of the protocol between a joining node and the cluster. */
 export const joinApiVersion = 2;
 
-/** Milliseconds. Calls between nodes are refused when their clocks differ by 30 s. */
+/** Clock offset thresholds in ms. Calls between nodes are refused if their clocks differ by 30 s. */
 const clock = { warning: 1000, error: 10_000 };
-/** Etcd's members must hear of each other ten times in a second. */
+/** Latency thresholds for warnings. etcd members must exchange heartbeats ten times per second. */
 const slowNetwork = 20;
 const slowDisk = 25;
 
 export const check = (state: Check['state'], text: Text): Check => ({ state, text });
 
-/** Several texts as one. */
+/** Joins several messages with semicolons. */
 export const sentences = (texts: readonly Text[]): Text => {
   const [first, ...rest] = texts;
   return rest.reduce<Text>((all, text) => msg('join.list')`${all}; ${text}`, first ?? msg('join.nothing')``);
 };
 
-/** Of the disk that etcd is going to write to: the time that the slowest of 20 small writes took. */
+/** Checks the latency of the disk that etcd will use, measured as the slowest of 20 small synced writes. */
 export async function checkDisk(folder: string): Promise<Check> {
   const place = await mkdtemp(join(folder, '.write-test-'));
   try {
@@ -71,7 +74,7 @@ export async function checkDisk(folder: string): Promise<Check> {
 export async function checkOwnName(node: string): Promise<Check> {
   const found = await lookup(node).catch(() => undefined);
   if (!found || found.address.startsWith('127.'))
-    // So it is on most machines that Debian's installer has set up.
+    // This is not a warning, because it is normal on hosts set up by the Debian installer.
     return check(
       'ok',
       msg(
@@ -81,7 +84,10 @@ export async function checkOwnName(node: string): Promise<Check> {
   return check('ok', msg('preflight.name')`Name resolution: '${node}' is ${found.address}`);
 }
 
-/** Asks the member and looks at it from here; calls back for each result as it comes. */
+/**
+ * Queries a cluster member and checks version, clock and connectivity. `report` is called with each result as
+ * it arrives.
+ */
 export async function checkCluster(
   client: JoinClient,
   {
@@ -111,7 +117,8 @@ export async function checkCluster(
   );
   for (const result of await Promise.all(
     [...allMembers(members)]
-      // A former installation of this machine cannot answer any more.
+      // Skip a member with this node's name. It is an earlier installation of this host and can no longer
+      // respond.
       .filter(([name]) => name !== own)
       .map(([name, member]) => checkMember(name, addressesOf(member), votersOf(members).includes(name))),
   ))
@@ -136,9 +143,12 @@ function checkVersion({ version, apiversion }: Preview): Check {
       );
 }
 
-/** `accuracy`: milliseconds that are missing from `time` at most. */
+/**
+ * Checks the offset between the local clock and a remote `time`. `accuracy` is the maximum amount in ms by
+ * which `time` was rounded down.
+ */
 export function checkClock(time: number, sent: number, received: number, accuracy = 0): Check {
-  // The answer was given at some time between the two.
+  // The remote time was read at some point between `sent` and `received`.
   const difference = Math.max(0, sent - time - accuracy, time - received);
   const seconds = (difference / 1000).toFixed(1);
   if (difference < clock.warning)
@@ -179,7 +189,7 @@ export async function checkMember(
     : check('ok', msg('preflight.latency')`Latency: '${name}' responds after ${text} ms`);
 }
 
-/** What the new member does to the votes. */
+/** Reports how adding the member changes the votes and the fault tolerance. */
 export function checkVotes(members: Members, name: string, isWitness: boolean): Check {
   const member = { id: Number.MAX_SAFE_INTEGER, address: '', port: 0, fingerprint: '', publicKey: '' };
   const next: Members = isWitness

@@ -1,4 +1,4 @@
-/** Gives the volumes of a guest the name of its new VMID. Until then it works with the old ones. */
+/** Renames a guest's volumes to match its new VMID. The guest works with the old names until then. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { update } from '../../config-store/store.ts';
@@ -8,7 +8,7 @@ import { guestOwner, guestPath } from '../../guests/core/guest-store.ts';
 import type { Services } from '../../guests/core/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
-/** Volume IDs that are named after a VMID, in any part of a configuration. */
+/** Returns the IDs of the volumes named after a VMID, from all sections of a config. */
 export function volumesNamedAfter(text: string, vmid: number): string[] {
   const found = text.matchAll(
     new RegExp(`(?<=[ ,=])[A-Za-z][\\w.-]+:[^\\s,]*\\b(?:vm|subvol)-${vmid}-[\\w.-]+`, 'gm'),

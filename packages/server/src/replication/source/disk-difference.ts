@@ -1,4 +1,7 @@
-/** Parts of disks that are to be sent: what may have changed, and what differs between two states of one disk. */
+/**
+ * Computes the disk ranges to replicate: those that may have changed, and those that differ between two
+ * states of a disk.
+ */
 
 import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
 import type { ReadDisk } from '../compared-disk.ts';
@@ -9,7 +12,7 @@ export interface Range {
   readonly length: number;
 }
 
-/** What has changed; all where nobody knows. */
+/** Yields the changed ranges, or the whole disk if the changes are unknown. */
 export async function* rangesIn(
   changes: Pick<NbdClient, 'extents'> | undefined,
   size: number,
@@ -24,7 +27,7 @@ export async function* rangesIn(
   }
 }
 
-/** A range in pieces for one record each. */
+/** Splits a range into pieces that each fit in one record. */
 export async function* piecesIn(
   disk: Pick<NbdClient, 'extents'>,
   range: Range,
@@ -42,10 +45,12 @@ export async function* piecesIn(
   }
 }
 
-/** Smallest part that is sent (bytes). */
+/** Granularity of the comparison, and the smallest range that is sent (bytes). */
 const blockSize = 64 * 1024;
 
-/** What leads from one state of a disk to another. `changes`: outside of these they are the same. */
+/**
+ * Yields the records that turn `before` into `after`. If `changes` is given, only its ranges are compared.
+ */
 export async function* differences(
   number: number,
   before: ReadDisk,

@@ -9,7 +9,7 @@ import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 
 const block = 64 * 1024;
 
-/** Always the same numbers, so that a failure can be repeated. */
+/** Returns a seeded random number generator, so that failures are reproducible. */
 function dice(seed: number): (sides: number) => number {
   let state = seed;
   return (sides) => {
@@ -37,7 +37,7 @@ const changesFrom = (old: Buffer, now: Buffer): SentDisk['changes'] => ({
   },
 });
 
-/** What both nodes have: contents by volume, and of its snapshots. */
+/** Fake disks of one node, with the current contents of each volume and of its snapshots. */
 class Disks {
   readonly now = new Map<string, Buffer>();
   readonly kept = new Map<string, Buffer>();
@@ -144,7 +144,7 @@ async function partsOf(
     onProgress: () => {},
     onSent: () => {},
   });
-  // What has gone through structuredClone is no Buffer any more.
+  // `structuredClone` turns a Buffer into a plain Uint8Array.
   return parts.map((part) =>
     'data' in part && part.data ? { ...part, data: Buffer.from(part.data) } : part,
   );
@@ -187,7 +187,7 @@ it.each(Array.from({ length: 8 }, (_, seed) => seed))(
         format: 'raw',
         size: source.now.get(volid)?.length ?? 0,
       }));
-      // QEMU's bitmap knows all that was written, also what was written back later.
+      // QEMU's dirty bitmap covers every block that was written, even if its old content was later restored.
       const changes = new Map(
         volids.map((volid) => {
           const states = [

@@ -1,13 +1,13 @@
 /**
- * The disks of a guest, state by state: as they were in each snapshot that the target lacks, the oldest first, and as they are at the moment of the
- * run. Between two states only what differs is sent.
+ * Sends a guest's disks as a sequence of states: each snapshot that the target lacks, oldest first, followed
+ * by the current state. Only the differences between consecutive states are sent.
  */
 import { type ReadDisk, withSize } from '../compared-disk.ts';
 import type { ReplicaVolume } from '../target/receive.ts';
 import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
 import type { IncrementWriter, SentDisk } from './increment-writer.ts';
 
-/** Opens a disk as it is in a snapshot, or at the moment of the run. */
+/** Opens a disk at the given snapshot, or in its current state if `snapshot` is undefined. */
 export type OpenState = (
   volume: ReplicaVolume,
   snapshot: ReplicaSnapshot | undefined,
@@ -18,21 +18,24 @@ export interface SentStates {
   readonly volumes: readonly ReplicaVolume[];
   /** Snapshots that the target lacks. */
   readonly missing: readonly ReplicaSnapshot[];
-  /** How the first state of each volume is sent. */
+  /** Send mode for the first state of each volume. */
   readonly modes: readonly SentDisk['mode'][];
   readonly open: OpenState;
   readonly onProgress: (fraction: number, volume: ReplicaVolume) => void;
   readonly onSent: (volume: ReplicaVolume, snapshot: ReplicaSnapshot | undefined, bytes: number) => void;
 }
 
-/** The next state of a volume from this snapshot on; undefined: that of the run. */
+/**
+ * Returns the first snapshot at or after index `from` that contains the volume. Undefined means the current
+ * state.
+ */
 const stateFrom = (missing: readonly ReplicaSnapshot[], from: number, { volid }: ReplicaVolume) =>
   missing.slice(from).find((snapshot) => hasDisk(snapshot, volid));
 
 const sizeIn = (snapshot: ReplicaSnapshot | undefined, { volid, size }: ReplicaVolume): number =>
   snapshot?.disks.find((disk) => disk.volid === volid)?.size || size;
 
-/** Of all volumes, while their states are those from this snapshot on (bytes). */
+/** Returns the size in bytes of each volume in its first state at or after snapshot index `from`. */
 export const sizesFrom = (
   { volumes, missing }: Pick<SentStates, 'volumes' | 'missing'>,
   from: number,

@@ -1,4 +1,4 @@
-/** Sends to the target what it does not have of a disk. */
+/** Sends the parts of a disk that the target does not have yet. */
 import type { TLSSocket } from 'node:tls';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import { endedEarly } from '../../storage/streams/format.ts';
@@ -12,27 +12,30 @@ import { differences, piecesIn, rangesIn } from './disk-difference.ts';
 export interface SentDisk {
   readonly number: number;
   readonly disk: ReadDisk;
-  /** Its extents say what has changed. */
+  /** Client whose extents report the changed ranges. */
   readonly changes: Pick<NbdClient, 'extents'> | undefined;
   readonly mode: SendMode;
-  /** An earlier state, which the target gets in this run, too: only what differs from that is sent. */
+  /**
+   * An earlier state that the target also receives in this run. If set, only the differences from it are
+   * sent.
+   */
   readonly before?: ReadDisk;
   readonly onProgress: (fraction: number) => void;
 }
 
-/** Parts that are read at the same time. */
+/** Maximum number of concurrent reads. */
 const ahead = 4;
 
 export class IncrementWriter {
   constructor(
     private readonly connection: Pick<TLSSocket, 'write' | 'destroyed'>,
-    /** What the target says: digests of disks that are compared. */
+    /** Stream from the target, which carries the digests of the disks in `compare` mode. */
     private readonly input: ByteReader,
     private readonly limit: RateLimit,
     private readonly signal: AbortSignal,
   ) {}
 
-  /** Resolves to the number of bytes of data that were sent. */
+  /** Sends a disk and returns the number of data bytes sent. */
   async sendDisk(sent: SentDisk): Promise<number> {
     const { number, disk, mode, before, changes, onProgress } = sent;
     let bytes = 0;
@@ -82,7 +85,7 @@ export class IncrementWriter {
         const record = zero
           ? Promise.resolve({ disk: number, offset, length })
           : readRecord(disk, { disk: number, offset, length });
-        // Looked at when its turn comes.
+        // The error is handled when this read is awaited in order.
         record.catch(() => {});
         reading.push(record);
         if (reading.length >= ahead) yield (await reading.shift()) as IncrementRecord;

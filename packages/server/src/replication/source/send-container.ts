@@ -1,6 +1,6 @@
 /**
- * The source's part in the replication of a container: its file trees as they are at one moment, kept by snapshots of its storages meanwhile. Of
- * what the target has already nothing is sent again.
+ * Source side of container replication. It sends the file trees from temporary storage snapshots, so that
+ * they are consistent. Data that the target already has is not sent again.
  */
 import { randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
@@ -25,10 +25,10 @@ import { hasDisk, isSame } from '../target/snapshots.ts';
 import { replicatedGuest } from '../volumes.ts';
 import { olderNode, type SyncResult } from './send.ts';
 
-/** Name of the snapshots that hold the container's volumes meanwhile. */
+/** Name of the temporary volume snapshots that the run reads from. */
 const momentName = 'replication';
 
-/** The caller holds the container's lock. */
+/** Replicates a container. The caller must hold the guest lock. */
 export async function sendContainer(
   services: GuestServices,
   job: ReplicationJob,
@@ -58,7 +58,7 @@ export async function sendContainer(
     const input = new ByteReader(control);
     const greeting = await readLine(input);
     if (!greeting.startsWith('{') && job.removal !== undefined) throw olderNode(target);
-    // Older nodes take none.
+    // Nodes on older releases do not accept snapshots, so treat them all as already present.
     const known = greeting.startsWith('{') ? (JSON.parse(greeting) as TreesGreeting).snapshots : snapshots;
     const send = (sent: readonly ReplicaVolume[], snapshot?: string) =>
       sendTrees(services, job, sent, address, snapshot, task);
@@ -71,7 +71,7 @@ export async function sendContainer(
     }
     const attached = new Set(containerVolumes(properties).map(({ key }) => key));
     const mounted = volumes.filter(({ key }) => attached.has(key));
-    // Nobody writes to what only snapshots name.
+    // Volumes that only snapshots refer to are never written, so they need no temporary snapshot.
     await send(volumes.filter((volume) => !mounted.includes(volume)));
     if (isRunning(services.paths, vmid)) {
       await demandContainerSnapshots(services, properties);

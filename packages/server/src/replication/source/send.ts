@@ -1,6 +1,6 @@
 /**
- * The source's part in a replication: the disks of a virtual machine as they are at one moment, and of those what the target does not
- * have. What has changed since is forgotten only when the target has it whole.
+ * Source side of VM replication. It captures the disks at one point in time and sends the data that the
+ * target lacks. The dirty bitmaps are cleared only after the target has received everything.
  */
 import { randomBytes } from 'node:crypto';
 import { stat } from 'node:fs/promises';
@@ -38,12 +38,12 @@ import { type ReplicatedGuest, replicatedGuest } from '../volumes.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 
-/** Bytes that one bit of QEMU's bitmaps stands for. */
+/** Number of bytes covered by one bit of QEMU's dirty bitmaps. */
 const granularity = 64 * 1024;
 
 export type SyncResult = Pick<ReplicationState, 'lastSync' | 'volumes' | 'unchanged'>;
 
-/** The caller holds the guest's lock. */
+/** Replicates a VM. The caller must hold the guest lock. */
 export async function sendVm(
   services: GuestServices,
   job: ReplicationJob,
@@ -77,7 +77,7 @@ export async function sendVm(
   try {
     await sendTo(services, job, guest, connection, ended, task);
   } catch (error) {
-    // The target knows better what went wrong there.
+    // Prefer the error of the target's task, which explains why it closed the connection.
     if (!task.signal.aborted && connection.destroyed) await ended();
     throw error;
   } finally {
@@ -141,12 +141,15 @@ async function sendTo(
         ),
     });
     await writer.end();
-    // Only now QEMU may forget what has changed.
+    // Wait for the target to finish before QEMU discards the dirty bitmaps.
     await ended();
   });
 }
 
-/** Older nodes take neither copies under other names nor snapshots. A copy for a migration must not lack these. */
+/**
+ * Throws if the job needs features that older nodes lack. They accept neither renamed copies (linked clones)
+ * nor snapshots, and a replica for a migration must include the snapshots.
+ */
 function demandPlain({ store, settings }: GuestServices, { vmid, target, removal }: ReplicationJob): void {
   const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
   if (removal === undefined && disksOf(properties).every(({ volid }) => withoutBase(volid) === volid)) return;
@@ -161,7 +164,10 @@ export const olderNode = (target: string): RyokanError =>
     )`Node '${target}' runs an older release, which cannot take linked clones and snapshots. Update it first`,
   );
 
-/** A volume with the memory of a snapshot never changes. */
+/**
+ * Chooses the send mode of a volume. A volume that holds a snapshot's memory state never changes, so the
+ * target keeps it.
+ */
 function modeOf(
   { key, volid }: ReplicaVolume,
   since: ReadonlyMap<string, string>,
@@ -173,7 +179,7 @@ function modeOf(
   return since.has(key) ? 'changes' : 'compare';
 }
 
-/** One that QEMU does not have open for the guest, or the state in a snapshot. */
+/** Reads a snapshot of a volume, or a volume that the VM's QEMU process does not have open. */
 async function readVolume(
   { storage, paths }: GuestServices,
   volid: string,
@@ -186,7 +192,9 @@ async function readVolume(
   await withImage(await storage.imageSource(volid, snapshot), options, work);
 }
 
-/** Of each disk the newest moment that the target has and since which QEMU knows the changes. */
+/**
+ * Returns, for each disk, the newest point in time that the target has and for which QEMU has a dirty bitmap.
+ */
 async function knownMoments(
   services: GuestServices,
   vmid: number,
@@ -207,7 +215,10 @@ async function knownMoments(
   return since;
 }
 
-/** When the files of a guest were written last, and its snapshots; undefined where a storage does not say. */
+/**
+ * Returns a fingerprint of the image files' change times and the guest's snapshots. Returns undefined if a
+ * volume is not a local file.
+ */
 async function changeTimes(
   { storage }: GuestServices,
   { volumes, snapshots }: ReplicatedGuest,

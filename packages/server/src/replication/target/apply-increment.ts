@@ -1,4 +1,7 @@
-/** Brings the volumes of a copy from one moment to the next, by way of the snapshots that were taken in between. */
+/**
+ * Applies an increment to a replica's volumes. This advances them to the next point in time and recreates the
+ * snapshots that were taken in between.
+ */
 
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { withImage } from '../../storage/images/image-server.ts';
@@ -17,19 +20,20 @@ type CopyTask = Pick<TaskContext, 'signal' | 'undo'>;
 
 type WrittenDisks = readonly Pick<NbdClient, 'write' | 'writeZeroes'>[];
 
-/** The volumes of a copy, by the numbers that they have in the increment. */
+/** The volumes of a replica, indexed by their disk numbers in the increment. */
 export interface CopyVolumes<Disks extends WrittenDisks> {
-  /** What `work` has written is on disk when this resolves. */
+  /** Opens the volumes for `work`. All writes are flushed to disk when this resolves. */
   open<T>(work: (disks: Disks) => Promise<T>): Promise<T>;
-  /** Takes a snapshot of the volumes that do not have it yet. */
+  /** Takes the snapshot on the volumes that do not have it yet. */
   take(snapshot: ReplicaSnapshot): Promise<void>;
-  /** See fitVolumes. */
+  /** See `fitVolumes`. */
   fit(sizes: readonly number[]): Promise<readonly IncrementRecord[]>;
 }
 
 /**
- * Doing it again from the beginning after an interruption comes to the same: what belongs to a later state is written only when the snapshots
- * before it are there. `beside` gets the disks while they show what they did before, and ends before the first snapshot.
+ * Applies the parts in order. It is safe to repeat this from the start after an interruption, because data of
+ * a later state is written only once the preceding snapshots exist. `concurrentWork` receives the disks in
+ * their previous state and must finish before the first snapshot is taken.
  */
 export async function applyParts<Disks extends WrittenDisks>(
   copy: CopyVolumes<Disks>,
@@ -89,8 +93,9 @@ async function applyTo(disks: WrittenDisks, record: IncrementRecord): Promise<vo
 }
 
 /**
- * Makes volumes as large as the other node's (bytes; 0 for any size). None gets smaller: of one that is larger, since the guest has gone back to a
- * smaller disk, the records that are returned clear the end.
+ * Grows the volumes to the source's sizes, given in bytes with 0 meaning any size. Volumes are never shrunk.
+ * If one is too large because the guest was rolled back to a smaller disk, the returned records zero its
+ * tail.
  */
 export async function fitVolumes(
   { storage }: Pick<GuestServices, 'storage'>,
@@ -109,7 +114,7 @@ export async function fitVolumes(
   return ends;
 }
 
-/** Opens volumes of this node for writing; what is written is on disk when this resolves. */
+/** Opens local volumes for writing and runs `work`. All writes are flushed to disk when this resolves. */
 async function withVolumes<T>(
   services: GuestServices,
   volids: readonly string[],

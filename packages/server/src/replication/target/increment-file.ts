@@ -1,4 +1,4 @@
-/** An increment on its way to the disk of the target, where it stays until it is merged. */
+/** Writes an incoming increment to a file on the target node, where it stays until it is merged. */
 import { once } from 'node:events';
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -20,7 +20,7 @@ export class IncrementFile {
     for (const bytes of bytesOf(part)) await this.write(bytes);
   }
 
-  /** Resolves when all of it is on disk. */
+  /** Writes the end record and resolves when the whole file is on disk. */
   async finish(): Promise<void> {
     await this.write(endRecord());
     await Promise.race([new Promise<void>((resolve) => this.file.end(resolve)), this.failed]);
@@ -33,7 +33,7 @@ export class IncrementFile {
     await syncFolder(dirname(this.path));
   }
 
-  /** The run has failed: what is there is not whole. */
+  /** Closes the file after a failed run, leaving it incomplete. */
   abandon(): void {
     this.file.destroy();
   }

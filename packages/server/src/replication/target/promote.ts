@@ -1,4 +1,4 @@
-/** A guest goes on from its copy after the node that had it has failed. */
+/** Promotes a replica to the guest itself after the guest's node has failed. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -21,8 +21,8 @@ import {
 import { disksIn, namedAsHere, removeFromCopy } from './snapshots.ts';
 
 /**
- * Makes the copy on this node the guest itself: what is whole of the last increment is merged, and the configuration says what is here. The
- * caller holds the guest's lock. No error when there is no copy.
+ * Promotes the guest's replica on this node. Merges the last increment if it is complete, and updates the
+ * config to match the replica. The caller must hold the guest lock. Does nothing if there is no replica.
  */
 export async function adoptReplica(
   services: GuestServices,
@@ -59,7 +59,7 @@ async function describeCopy(
     );
   const lost = lostSnapshots(kind, file, replica);
   for (const name of lost) {
-    // Disks on shared storages have it.
+    // Disks on shared storage still have the snapshot.
     for (const { volid } of disksIn(kind, sectionOf(file, name)))
       await removeFromCopy(services, volid, (one) => one === name);
     task.warn(
@@ -74,13 +74,13 @@ async function describeCopy(
   const described = await namedAsHere(services, kind, left, present);
   // An orphan may stem from another guest with this VMID, whose disks and snapshots this configuration does not list.
   if (replica.isOrphaned) return changeFile(services, vmid, 'replication', () => described);
-  // Those that were deleted after the last replication.
+  // Remove the snapshots that were deleted on the source after the last replication.
   for (const volid of present) await removeFromCopy(services, volid, (name) => !(name in left.snapshots));
   await changeFile(services, vmid, 'replication', () => described);
   await removeUnnamed(services, vmid, present);
 }
 
-/** Removes volumes of a copy that the guest, which is this node's now, does not use. */
+/** Removes the replica volumes that the guest does not reference. The guest must now belong to this node. */
 export async function removeUnnamed(
   services: GuestServices,
   vmid: number,
@@ -95,7 +95,7 @@ export async function removeUnnamed(
     if (!kind.namesAnywhere(plain, volid) && !memory.includes(volid)) await removeIfThere(services, volid);
 }
 
-/** Snapshots in the configuration that the copy does not have, or not whole. */
+/** Returns the snapshots in the config that are missing from the replica or are incomplete. */
 export function lostSnapshots(
   kind: GuestKind,
   { snapshots }: Pick<GuestConfigFile, 'snapshots'>,

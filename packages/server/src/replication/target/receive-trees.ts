@@ -1,4 +1,7 @@
-/** The target's part in the replication of a container: its file trees are brought in line with those of one moment. */
+/**
+ * Target side of container replication. Synchronizes the replica's file trees with the source's trees at one
+ * point in time.
+ */
 import type { Server, TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,14 +19,15 @@ import { type ReplicaSnapshot, takeOfCopy } from './snapshots.ts';
 import { withSource } from './source-connection.ts';
 import { forgetState, keepState, keepsStates } from './tree-snapshots.ts';
 
-/** The first line of the target: the snapshots that it has. Older nodes say `ready`. */
+/** The first line that the target sends, listing the snapshots it has. Older nodes send `ready` instead. */
 export interface TreesGreeting {
   readonly snapshots: readonly ReplicaSnapshot[];
 }
 
 /**
- * The source keeps a connection open for the whole run. When all trees show a snapshot, it names that on it, and at the end the moment that they
- * show then.
+ * Receives a container's file trees. The source keeps a control connection open for the whole run. On it, the
+ * source announces a snapshot whenever all trees match that snapshot, and finally sends the ID of the point
+ * in time that the trees have reached.
  */
 export async function receiveTrees(
   services: GuestServices,
@@ -68,7 +72,7 @@ async function demandStates(services: GuestServices, volid: string): Promise<voi
   );
 }
 
-/** A new volume gets a file system, one that has become too small grows. */
+/** Creates a file system on a new volume, or grows an existing volume that has become too small. */
 async function prepareTree(
   { storage }: GuestServices,
   { volid, format, size }: ReplicaVolume,
@@ -81,7 +85,10 @@ async function prepareTree(
   else if (isLarger) await growUnmounted(await storage.path(volid));
 }
 
-/** Takes in trees, and snapshots of them in between, until the source names the moment that they show. */
+/**
+ * Receives trees and takes snapshots in between, until the source sends the final point-in-time ID. Returns
+ * that ID.
+ */
 async function untilMoment(
   services: GuestServices,
   server: Server,

@@ -1,4 +1,4 @@
-/** The target's part in a replication: volumes like those of the source, and what has changed on them. */
+/** Target side of a replication. Creates volumes that match the source's and receives their changes. */
 import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -31,48 +31,60 @@ import { hasDisk, isSame, type ReplicaSnapshot, removeFromCopy, volumesIn } from
 import { withSource } from './source-connection.ts';
 
 export interface ReplicaVolume {
-  /** `scsi0`; of a volume that only a snapshot has `before-update.scsi1`, and of the memory in it `before-update.vmstate`. */
+  /**
+   * Config key such as `scsi0`. A volume that exists only in a snapshot has a key such as
+   * `before-update.scsi1`, and a snapshot's memory has `before-update.vmstate`.
+   */
   readonly key: string;
-  /** Without the base of a linked clone: the copy is complete in itself. */
+  /** Volume ID without the base prefix of a linked clone, because the replica is a standalone copy. */
   readonly volid: string;
   readonly format: VolumeFormat;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
 }
 
 export interface ReplicaOffer {
   readonly vmid: number;
   readonly volumes: readonly ReplicaVolume[];
-  /** All that the copy is to have, the oldest first. Older nodes send none. */
+  /** All snapshots that the replica should have, oldest first. Older nodes omit this. */
   readonly snapshots?: readonly ReplicaSnapshot[];
-  /** This node had the guest before: its volumes are older states of these. */
+  /** True if the target node previously owned the guest, so that its volumes are older versions of these. */
   readonly hadGuest: boolean;
   /** CIDR of the network to use. */
   readonly network?: string;
-  /** Of a container: its files travel, not its disks. */
+  /** True for a container, which is replicated file by file instead of block by block. */
   readonly isContainer?: boolean;
 }
 
-/** The first line of the target: what it has. */
+/** The first line that the target sends, describing its replica. */
 export interface ReplicaGreeting {
   readonly moments: readonly string[];
-  /** Keys of disks of which it has nothing. */
+  /** Keys of the disks for which the target has no data. */
   readonly fresh: readonly string[];
-  /** Keys of disks that show no moment: those, and what an interrupted run has left. Older nodes name none, and have no moments then. */
+  /**
+   * Keys of the disks that do not match any point in time, which are the fresh ones and those left by an
+   * interrupted run. Older nodes omit this and report no `moments` in that case.
+   */
   readonly unfinished?: readonly string[];
-  /** Older nodes take none. */
+  /** Omitted by older nodes, which do not replicate snapshots. */
   readonly snapshots?: readonly ReplicaSnapshot[];
 }
 
-/** How a disk is sent: what has changed since a moment that both know, what differs, all, or nothing, as it never changes. */
+/**
+ * How a disk is transferred:
+ * - `changes`: only the changes since a point in time that both nodes know.
+ * - `compare`: only the parts whose digests differ.
+ * - `all`: the whole disk.
+ * - `kept`: nothing, because the volume never changes.
+ */
 export type SendMode = 'changes' | 'compare' | 'all' | 'kept';
 
-/** The first line of the source. */
+/** The first line that the source sends. */
 export interface ReplicaHead {
   readonly moment: string;
-  /** In the order of the offer. */
+  /** Transfer mode of each volume, in the order of the offer. */
   readonly modes: readonly SendMode[];
-  /** Of the disks in the first state that is sent (bytes); absent: those of the offer. */
+  /** Disk sizes in bytes for the first state that is sent. Defaults to the sizes in the offer. */
   readonly sizes?: readonly number[];
 }
 
@@ -101,7 +113,7 @@ interface Arrival {
   readonly fresh: readonly string[];
 }
 
-/** Volumes that are missing are made; those that the guest no longer has go, and so do its former snapshots. */
+/** Creates missing volumes, and removes the volumes and snapshots that the guest no longer has. */
 export async function placeVolumes(
   services: GuestServices,
   job: string,
@@ -143,7 +155,10 @@ export async function placeVolumes(
   return { replica, fresh };
 }
 
-/** What of a known copy holds for this run. `fresh`: keys of volumes that have just been made. */
+/**
+ * Returns the part of an existing replica that is still valid for this run. `fresh` lists the keys of newly
+ * created volumes.
+ */
 export function replicaFor(
   { vmid, volumes, snapshots: wanted }: ReplicaOffer,
   known: Replica | undefined,
@@ -158,11 +173,12 @@ export function replicaFor(
       wanted?.some((other) => isSame(one, other)) &&
       !volumesIn(one).some((volid) => unfinished.includes(volid)),
   );
-  // A snapshot that is older than the copy's moment differs from it in more than what has changed since.
+  // If a snapshot older than the replica must be sent again, the recent changes are not enough to rebuild it.
+  // Dropping the known points in time forces a full comparison.
   const isOld = ({ name, time }: ReplicaSnapshot) =>
     known?.snapshots === undefined || before.some((one) => one.name === name && one.time === time);
   const comesAgain = wanted?.some((one) => isOld(one) && !snapshots.some((other) => isSame(one, other)));
-  // Older nodes take a copy with moments for one that has all disks.
+  // Older nodes assume that a replica with any known point in time has all its disks.
   const isComparable = wanted !== undefined || unfinished.length === 0;
   return {
     vmid,
@@ -180,7 +196,7 @@ async function makeVolume(
   task: TaskContext,
 ): Promise<void> {
   const { storage: place, name } = parseVolumeId(volid);
-  // It begins as what it was in its first snapshot.
+  // Start with the size that the volume had in its oldest snapshot.
   const first = snapshots.flatMap(({ disks }) => disks.filter((disk) => disk.volid === volid))[0];
   const made = await storage.allocate(place, {
     vmid,
@@ -210,7 +226,8 @@ async function receive(
   const input = new ByteReader(connection);
   const head = JSON.parse(await readLine(input)) as ReplicaHead;
   const ends = await fitVolumes(services, volids, head.sizes ?? offer.volumes.map(({ size }) => size));
-  // A volume that is not whole has nothing to protect: what comes for it goes straight there.
+  // An incomplete volume has no consistent state to protect, so its data is written directly instead of being
+  // staged.
   const isDirect = (volid: string) => unfinished.includes(volid);
   const file = volids.every(isDirect)
     ? undefined
@@ -238,7 +255,7 @@ async function receive(
   } else await writeReplica(services.paths, job, withMoment(replica, result));
 }
 
-/** What goes straight into volumes. All else is put into `file`. */
+/** Yields the parts that are written directly to volumes, and stages all others in `file`. */
 export async function* directParts(
   parts: AsyncIterable<IncrementPart>,
   volids: readonly string[],
@@ -259,7 +276,7 @@ export async function* directParts(
   }
 }
 
-/** The source compares its disks with these. */
+/** Sends the digests of the disks in `compare` mode, so that the source can compare them with its own. */
 async function sendDigests(
   connection: TLSSocket,
   disks: readonly NbdClient[],

@@ -1,13 +1,12 @@
 /**
- * The copy of another node's guest. Its volumes have the names that they have there, so that the guest's configuration holds
- * here, too. In DATA/replication/JOB:
+ * Manages the local replica of another node's guest. Its volumes have the same names as on the source, so the
+ * guest's config is also valid here. DATA/replication/JOB contains:
+ * - replica.json: the points in time that the volumes correspond to.
+ * - increment: the changes since then for all disks. It is complete once `increment.json` exists.
+ * - increment.json: the volumes that the increment applies to.
  *
- *     replica.json     which moments the volumes show
- *     increment        what has changed since, for all disks; whole as soon as `increment.json` is there
- *     increment.json   to which disks it belongs
- *
- * An increment is merged into the volumes when it is whole and on disk, and again when that was interrupted: so they show one moment, or
- * can be brought there without the other node.
+ * An increment is merged only after it is complete and on disk, and an interrupted merge is repeated. The
+ * volumes therefore always match one point in time, or can be brought to one without the source node.
  */
 import { createReadStream, existsSync, readdirSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
@@ -30,23 +29,35 @@ import { forgetState, takeBackState } from './tree-snapshots.ts';
 
 export interface Replica {
   readonly vmid: number;
-  /** Ids of the moments that the other node may count its changes from, the newest first. */
+  /** IDs of the points in time that the source may use as the base for an increment, newest first. */
   readonly moments: readonly string[];
-  /** Volume ids, without the bases of linked clones. */
+  /** Volume IDs without the base prefix of linked clones. */
   readonly volumes: readonly string[];
-  /** Volumes that do not show a moment yet. Absent: all of them, unless there are moments. */
+  /**
+   * Volumes that do not match a point in time yet. If absent, all volumes are unfinished unless `moments` has
+   * entries.
+   */
   readonly unfinished?: readonly string[];
-  /** The guest's snapshots, as the volumes have them. Absent: an older node has made the copy, without any. */
+  /**
+   * The guest's snapshots that exist on the volumes. Absent if an older node created the replica without
+   * snapshots.
+   */
   readonly snapshots?: readonly ReplicaSnapshot[];
-  /** Of a container: `syncing` while a run writes to its trees, which snapshots can take back. */
+  /**
+   * State of a container's file trees. It is `syncing` while a run writes to them, and snapshots allow
+   * rolling that back.
+   */
   readonly trees?: 'syncing' | 'whole';
-  /** A migration is making the guest itself of it, and writes to it. */
+  /** True while a migration is writing to the replica to turn it into the guest itself. */
   readonly isTaken?: boolean;
   /** Its job or guest disappeared without a removal request. Replication neither overwrites nor removes it: orphans.ts. */
   readonly isOrphaned?: boolean;
 }
 
-/** How many earlier moments are remembered: the other node may not have heard that a copy was completed. */
+/**
+ * Number of points in time to remember. More than one is needed because the source may have missed the
+ * confirmation of a completed run.
+ */
 const rememberedMoments = 5;
 
 interface ReplicaMoment {
@@ -55,7 +66,7 @@ interface ReplicaMoment {
 }
 
 interface PendingIncrement extends ReplicaMoment {
-  /** In the order of its disk numbers. */
+  /** Volume IDs in the order of the increment's disk numbers. */
   readonly volumes: readonly string[];
 }
 
@@ -85,7 +96,9 @@ export async function writeReplica(paths: DataPaths, job: string, replica: Repli
   await writeFileAtomic(files.replica, JSON.stringify(replica), { mode: 0o600 });
 }
 
-/** All of an increment is on disk: from now on it is going to be merged, whatever happens. */
+/**
+ * Marks an increment as completely written to disk. From this point on it will be merged, even after a crash.
+ */
 export async function commitIncrement(
   paths: DataPaths,
   job: string,
@@ -94,7 +107,10 @@ export async function commitIncrement(
   await writeFileAtomic(replicaPaths(paths, job).pending, JSON.stringify(pending), { mode: 0o600 });
 }
 
-/** Merges a whole increment into the volumes, and takes back what a broken run has done to trees. No error when there is none. */
+/**
+ * Merges a committed increment into the volumes, and rolls back container trees after an interrupted run.
+ * Does nothing if neither is needed.
+ */
 export async function mergeIncrement(
   services: GuestServices,
   job: string,
@@ -127,28 +143,34 @@ export const withMoment = (replica: Replica, { moment, snapshots = [] }: Replica
 export const isWhole = ({ volumes, moments, unfinished }: Replica, volid: string): boolean =>
   volumes.includes(volid) && !(unfinished ?? (moments.length > 0 ? [] : volumes)).includes(volid);
 
-/** Ids of the jobs of which this node has a copy, or a part of one. */
+/** Returns the IDs of the jobs that have a complete or partial replica on this node. */
 export function replicasHere(paths: DataPaths): string[] {
   const folder = replicationFolder(paths);
   return existsSync(folder) ? readdirSync(folder) : [];
 }
 
-/** A migration begins to write to a copy that is up to date. When it fails, the next run mends that. */
+/**
+ * Marks an up-to-date replica as being written to by a migration. If the migration fails, the next
+ * replication run repairs the replica.
+ */
 export async function takeReplica(paths: DataPaths, job: string): Promise<void> {
   const replica = readReplica(paths, job);
   if (replica) await writeReplica(paths, job, { ...replica, isTaken: true });
 }
 
-/** The volumes stay. */
+/** Removes the replica's metadata but keeps its volumes. */
 export const forgetReplica = (paths: DataPaths, job: string): Promise<void> =>
   rm(replicaPaths(paths, job).folder, { recursive: true, force: true });
 
-/** The guest has moved to the target of its job: what it leaves here is a copy of that moment, and the job goes in the other direction. */
+/**
+ * Turns the local volumes into a replica after the guest has migrated to its job's target, and reverses the
+ * job.
+ */
 export async function becomeReplica(
   { store, paths, locks, settings }: GuestServices,
   job: ReplicationJob,
   moment: string,
-  /** As it was here. */
+  /** The guest's config and volumes as they were on this node. */
   { file, volids }: { readonly file: GuestConfigFile; readonly volids: readonly string[] },
 ): Promise<void> {
   const volumes = volids.map(withoutBase);

@@ -68,7 +68,7 @@ it('lets the disks be compared when an old snapshot has to come again', () => {
   expect(replicaFor(offer, copy, ['two.vmstate'])).toMatchObject({ snapshots: [one], moments: [] });
   const { snapshots: _none, ...older } = copy;
   expect(replicaFor(offer, older, [])).toMatchObject({ snapshots: [], moments: [], unfinished: [] });
-  // A new one of the same name is younger than the copy.
+  // A new snapshot that reuses the name is newer than the replica, so no comparison is needed.
   const again = { ...offer, snapshots: [{ ...one, time: 8 }, two] };
   expect(replicaFor(again, copy, [])).toMatchObject({ snapshots: [two], moments: ['m'] });
 });

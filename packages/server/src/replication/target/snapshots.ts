@@ -1,4 +1,4 @@
-/** Snapshots of a guest, as they are in its copy on another node. */
+/** Manages a guest's snapshots in its replica on another node. */
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
@@ -10,27 +10,30 @@ import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts
 
 export interface SnapshotDisk {
   readonly volid: string;
-  /** Bytes that it had then; 0 where the configuration does not say. */
+  /** Size in bytes at the time of the snapshot, or 0 if the config does not record it. */
   readonly size: number;
 }
 
 export interface ReplicaSnapshot {
   readonly name: string;
-  /** Seconds since the epoch. Another snapshot may get the same name later. */
+  /** Creation time in seconds since the epoch. It distinguishes snapshots that reuse a name. */
   readonly time: number;
   readonly disks: readonly SnapshotDisk[];
-  /** Volume with the memory of the guest. */
+  /** Volume that holds the VM's saved memory. */
   readonly memory?: string;
 }
 
-/** Those that are whole, the oldest first. `has`: whether a volume, named without its base, is in the copy. */
+/**
+ * Returns the guest's complete snapshots, oldest first. `has` reports whether a volume, named without its
+ * clone base, is part of the replica.
+ */
 export function replicaSnapshots(
   kind: GuestKind,
   { snapshots }: GuestConfigFile,
   has: (volid: string) => boolean,
 ): ReplicaSnapshot[] {
   const timeOf = (name: string) => Number(snapshots[name]?.snaptime ?? 0);
-  // Two may be of the same second.
+  // Depth in the snapshot tree breaks ties between snapshots taken in the same second.
   const depthOf = (name: string): number => {
     const seen = new Set<string>();
     for (let next: string | undefined = name; next !== undefined && !seen.has(next); )
@@ -48,7 +51,10 @@ export function replicaSnapshots(
     });
 }
 
-/** The disks of a snapshot's section. What is none of a storage is left out: it keeps nobody from starting a guest. */
+/**
+ * Returns the disks in a snapshot's config section. Disks that are not storage volumes are skipped so that
+ * they cannot block a guest's start.
+ */
 export const disksIn = (kind: GuestKind, section: ConfigProperties): SnapshotDisk[] =>
   Object.entries(section).flatMap(([key, text]) => {
     const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
@@ -65,13 +71,13 @@ export const volumesIn = ({ disks, memory }: ReplicaSnapshot): string[] => [
 export const hasDisk = (snapshot: ReplicaSnapshot, volid: string): boolean =>
   snapshot.disks.some((disk) => disk.volid === volid);
 
-/** Is it the same one, of the same volumes? */
+/** Returns true if both are the same snapshot and cover the same volumes. */
 export const isSame = (one: ReplicaSnapshot, other: ReplicaSnapshot): boolean =>
   one.name === other.name &&
   one.time === other.time &&
   volumesIn(one).sort().join() === volumesIn(other).sort().join();
 
-/** Takes it of the volumes that do not have it yet. Nobody may have them open. */
+/** Takes the snapshot on the volumes that do not have it yet. The volumes must not be open in any process. */
 export async function takeOfCopy(services: GuestServices, { name, disks }: ReplicaSnapshot): Promise<void> {
   for (const { volid } of disks) {
     if (await hasSnapshot(services, volid, name)) continue;
@@ -80,7 +86,7 @@ export async function takeOfCopy(services: GuestServices, { name, disks }: Repli
   }
 }
 
-/** Removes snapshots of a volume. No error when it is gone. */
+/** Removes the snapshots of a volume that match the predicate. Does nothing if the volume does not exist. */
 export async function removeFromCopy(
   services: GuestServices,
   volid: string,
@@ -94,7 +100,10 @@ export async function removeFromCopy(
     if (isGone(snapshot)) await driver.snapshotDelete(name, snapshot);
 }
 
-/** The configuration with the names that volumes of a copy have on this node: a linked clone may be complete in itself here. */
+/**
+ * Returns the config with each replica volume renamed to its ID on this node. A linked clone on the source
+ * may be a standalone volume here.
+ */
 export async function namedAsHere(
   { storage }: Pick<GuestServices, 'storage'>,
   kind: GuestKind,

@@ -1,4 +1,4 @@
-/** The connection by which the other node sends the copy of a guest. */
+/** Accepts the connection over which the source node sends a replica. */
 import { once } from 'node:events';
 import type { Server, TLSSocket } from 'node:tls';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -8,12 +8,15 @@ import { announceLanding, removeLanding } from '../../transfer/endpoint-file.ts'
 import { addressFor } from '../../transfer/source-node.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 
-/** How long the source may take until it connects (ms). */
+/** Timeout for the source to connect. */
 const patience = 60_000;
 
 export const landingName = (job: string): string => `replica-${job}`;
 
-/** Waits for the source, and gives `work` its first connection. Further ones come to the server. An end of the task ends both. */
+/**
+ * Waits for the source and passes its first connection to `work`, along with the server that accepts further
+ * connections. Aborting the task closes both.
+ */
 export async function withSource<T>(
   services: GuestServices,
   { job, network }: { readonly job: string; readonly network?: string | undefined },

@@ -1,6 +1,7 @@
 /**
- * The state of a container's copy before a run: kept by snapshots on the target's storages until all trees of the run are there. A run that
- * breaks off is taken back by them, so that the copy always shows one moment.
+ * Checkpoints a container replica with storage snapshots before a run, and keeps them until all trees have
+ * arrived. An interrupted run is rolled back to the checkpoint, so that the replica always matches one point
+ * in time.
  */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -9,7 +10,7 @@ import { hasDisk, type ReplicaSnapshot, removeFromCopy } from './snapshots.ts';
 
 const snapshotOf = (job: string): string => `replica-${job}`;
 
-/** Can its copy be taken back there? */
+/** Returns true if the volume supports the snapshots needed for a checkpoint. */
 export async function keepsStates({ storage }: GuestServices, volid: string): Promise<boolean> {
   const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
   const { format } = await storage.info(volid);
@@ -28,7 +29,10 @@ export async function keepState(
   }
 }
 
-/** Safe to repeat: a volume without such a snapshot stays as it is. `snapshots`: those of the guest that the copy had before. */
+/**
+ * Rolls the volumes back to their checkpoint. Idempotent, because volumes without a checkpoint are skipped.
+ * `snapshots` lists the guest snapshots that the replica had before the run.
+ */
 export async function takeBackState(
   services: GuestServices,
   job: string,
@@ -39,7 +43,7 @@ export async function takeBackState(
     name !== snapshotOf(job) && !snapshots.some((one) => one.name === name && hasDisk(one, volid));
   for (const volid of volids) {
     if (!(await hasSnapshot(services, volid, snapshotOf(job)))) continue;
-    // Some storages go back to nothing but the newest.
+    // Some storages can only roll back to the most recent snapshot.
     await removeFromCopy(services, volid, (name) => isNew(volid, name));
     const { driver, name } = await driverOf(services, volid);
     await driver.snapshotRollback(name, snapshotOf(job));

@@ -1,6 +1,6 @@
 /**
- * Data blobs of a datastore: chunks, configurations and manifests, each behind a magic number and a CRC-32. Source of the
- * format: pbs-datastore/src/data_blob.rs of Proxmox Backup Server.
+ * Encodes and decodes datastore blobs. A blob holds a chunk, config or manifest, prefixed with a magic number
+ * and a CRC-32. The format is defined in pbs-datastore/src/data_blob.rs of Proxmox Backup Server.
  */
 import { createDecipheriv, randomBytes, webcrypto } from 'node:crypto';
 import { crc32 } from 'node:zlib';
@@ -20,23 +20,29 @@ const magics = {
 type Kind = keyof typeof magics;
 const kinds = Object.keys(magics) as Kind[];
 
-/** Magic number and checksum. */
+/** Size of the magic number plus the checksum, in bytes. */
 const headerSize = 12;
 const ivSize = 16;
 const tagSize = 16;
 
-/** Packed, unless that makes it longer; then encrypted, where there is a key. */
+/**
+ * Encodes data as a blob. The data is compressed unless that would make it larger, then encrypted if a key is
+ * given.
+ */
 export const encodeBlob = (data: Buffer, key?: DataKey): Promise<Buffer> =>
   withMemory(async (memory) => Buffer.concat(await blobParts(data, memory, key)));
 
-/** The same in parts, for who writes them one after the other: no copy of all. The packed data may be in `memory`. */
+/**
+ * Like `encodeBlob`, but returns the parts separately so that the caller can write them without a copy. The
+ * compressed data may point into `memory`.
+ */
 export async function blobParts(data: Buffer, memory: Buffer, key?: DataKey): Promise<readonly Buffer[]> {
   const packed = await compress(data, memory);
   const isShorter = packed !== undefined;
   const content = packed ?? data;
   if (!key) return blobOf(isShorter ? 'packed' : 'plain', content);
   const iv = randomBytes(ivSize);
-  // On a thread of its own; gives the data with the tag behind it.
+  // Web Crypto encrypts off the main thread and returns the ciphertext followed by the tag.
   const sealed = Buffer.from(
     await webcrypto.subtle.encrypt({ name: 'AES-GCM', iv }, await importKey(key), content),
   );
@@ -62,12 +68,12 @@ function importKey(key: DataKey): Promise<webcrypto.CryptoKey> {
 const kindOf = (blob: Buffer): Kind | undefined =>
   kinds.find((kind) => magics[kind].equals(blob.subarray(0, 8)));
 
-/** Is it encrypted? */
 export const isSealed = (blob: Buffer): boolean => /sealed/i.test(kindOf(blob) ?? '');
 
 /**
- * Rejects with 'failed' when the blob is damaged, 'unsupported' when it is encrypted with another key or there is none. The content
- * is in `memory` when there is enough of it, and in the blob's own only without it.
+ * Decodes a blob. Rejects with 'failed' if the blob is corrupt, and with 'unsupported' if it is encrypted and
+ * the key is missing or wrong. The content is written to `memory` if it fits. The result can point into
+ * `blob` only if `memory` is omitted.
  */
 export async function decodeBlob(blob: Buffer, key?: DataKey, memory?: Buffer): Promise<Buffer> {
   const kind = kindOf(blob);
@@ -98,7 +104,7 @@ function opened(blob: Buffer, key: DataKey | undefined): Buffer {
   try {
     cipher.final();
   } catch (cause) {
-    // Its checksum is right, so that it is the key that is not.
+    // The CRC was valid, so the key must be wrong.
     throw noKey(cause);
   }
   return data;

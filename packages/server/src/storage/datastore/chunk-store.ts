@@ -1,6 +1,7 @@
 /**
- * The chunks of a datastore: each content is there once, under its SHA-256. `.chunks/bb9f/bb9f8d…`; those that a collection
- * (garbage-collection.ts) has set aside are in `.trash/<collection>/` and are found there, too.
+ * Content-addressed chunk store of a datastore. Each chunk is stored once under its SHA-256, such as
+ * `.chunks/bb9f/bb9f8d…`. Chunks that garbage collection (garbage-collection.ts) has moved to
+ * `.trash/<collection>/` can still be read.
  */
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, open, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises';
@@ -15,23 +16,26 @@ import { DamageError, missingChunk, unlessMissing } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import { digestOf } from './datastore.ts';
 
-/** The user of Proxmox Backup Server, on every system with Debian's ids. */
+/** UID and GID that Proxmox Backup Server runs as. They are the same on all Debian-based systems. */
 export const datastoreOwner = { uid: 34, gid: 34 };
 
-/** More chunks than that are made durable together with the whole file system. */
+/** Maximum number of chunks to fsync individually. Above this limit, the whole file system is synced. */
 const mostSyncs = 2000;
 const syncsAtOnce = 8;
 
-/** Says that backups have been removed since the last collection. */
+/** Marker file indicating that backups have been removed since the last garbage collection. */
 export const collectFile = '.collect';
 
 export class ChunkStore {
   readonly chunks: string;
   readonly trash: string;
-  /** Paths that this store has written and not made durable yet. */
+  /** Paths of chunks that have been written but not yet synced. */
   private written: string[] = [];
 
-  /** `root`: folder of the datastore. With a key, new chunks are encrypted; those of others are not readable. */
+  /**
+   * `root` is the datastore directory. If `key` is given, new chunks are encrypted with it. Chunks encrypted
+   * with other keys cannot be read.
+   */
   constructor(
     readonly root: string,
     readonly key?: DataKey,
@@ -45,8 +49,9 @@ export class ChunkStore {
   }
 
   /**
-   * Is the content there already? It counts as used from now on: a server that collects by access times keeps it, and so
-   * does a collection of ours that has set it aside.
+   * Returns true if the chunk already exists, and marks it as in use. Updates its access time for servers
+   * whose garbage collection relies on atime, and restores the chunk if our own garbage collection has moved
+   * it to the trash.
    */
   async reuse(digest: string): Promise<boolean> {
     const now = new Date();
@@ -61,7 +66,7 @@ export class ChunkStore {
     return (await touch()) || ((await this.recover(digest)) && (await touch()));
   }
 
-  /** Stores content that is not there yet; gives its size in the store. */
+  /** Stores a new chunk and returns its size on disk. */
   insert(digest: string, content: Buffer): Promise<number> {
     return withMemory(async (memory) => this.write(digest, await blobParts(content, memory, this.key)));
   }
@@ -81,38 +86,41 @@ export class ChunkStore {
     return parts.reduce((sum, part) => sum + part.length, 0);
   }
 
-  /** All that was inserted is on the disk when this has resolved. */
+  /** Flushes all inserted chunks to disk. */
   async settle(): Promise<void> {
     const paths = this.written;
     this.written = [];
     let isAll = paths.length <= mostSyncs;
     const lane = async () => {
       for (let path = paths.pop(); path !== undefined && isAll; path = paths.pop())
-        // A collection may have set it aside meanwhile.
+        // Garbage collection may have moved the chunk to the trash in the meantime.
         if (!(await syncFile(path))) isAll = false;
     };
     if (isAll) await Promise.all(Array.from({ length: syncsAtOnce }, lane));
-    // Waits for what other programs have written there, too.
+    // This also waits for unrelated writes by other programs to the same file system.
     if (!isAll) await run('sync', ['--file-system', this.root]);
   }
 
-  /** Rejects when it is missing or damaged. `memory`: for the content, where there is enough of it. */
+  /**
+   * Returns the decoded content of a chunk, using `memory` if it is large enough. Rejects if the chunk is
+   * missing or corrupt.
+   */
   async read(digest: string, memory?: Buffer): Promise<Buffer> {
     if (!memory) return openChunk(await this.blob(digest), digest, this.key);
     return withMemory(async (blob) => openChunk(await this.blob(digest, blob), digest, this.key, memory));
   }
 
-  /** Backups have gone: the next collection looks for chunks that nobody needs any more. */
+  /** Records that backups were removed, so that the next garbage collection scans for unreferenced chunks. */
   async wantCollection(): Promise<void> {
     await writeFile(join(this.root, collectFile), '');
   }
 
-  /** The collections that have set chunks aside. */
+  /** Lists the trash directories of garbage collections that have not completed. */
   async collections(): Promise<string[]> {
     return (await readdir(this.trash).catch(unlessMissing)) ?? [];
   }
 
-  /** As it is stored. Rejects when it is missing. */
+  /** Returns the chunk as stored, without decoding it. Rejects if the chunk is missing. */
   async blob(digest: string, memory?: Buffer): Promise<Buffer> {
     const look = () => readWhole(this.path(digest), memory).catch(unlessMissing);
     const found = (await look()) ?? (await this.setAside(digest)) ?? (await look());
@@ -129,7 +137,8 @@ export class ChunkStore {
   }
 
   /**
-   * Looked up once: what a later collection sets aside while this backup runs is stored anew, and nothing is lost by that.
+   * Trash directories, listed only once. If a later garbage collection trashes a chunk during this backup,
+   * the chunk is simply stored again and no data is lost.
    */
   private setAsideAtBegin: Promise<string[]> | undefined;
 
@@ -146,13 +155,13 @@ export class ChunkStore {
   }
 }
 
-/** In one piece: `writeFile` would make eight calls of 4 MiB. */
+/** Writes a new file with a single call. `writeFile` would need eight calls for 4 MiB. */
 async function writeNew(path: string, parts: readonly Buffer[]): Promise<void> {
   const file = await open(path, 'wx', 0o644);
   try {
     const size = parts.reduce((sum, part) => sum + part.length, 0);
     const { bytesWritten } = await file.writev(parts);
-    // A disk that is nearly full takes a part, and says why with the next one.
+    // A nearly full disk causes a short write. Writing the remainder surfaces the error.
     if (bytesWritten < size) await file.writeFile(Buffer.concat(parts).subarray(bytesWritten));
     await beginWriteBack(file);
   } finally {
@@ -160,7 +169,7 @@ async function writeNew(path: string, parts: readonly Buffer[]): Promise<void> {
   }
 }
 
-/** In one piece as well. */
+/** Reads a whole file with a single call. */
 async function readWhole(path: string, memory?: Buffer): Promise<Buffer> {
   const file = await open(path, 'r');
   try {
@@ -173,14 +182,14 @@ async function readWhole(path: string, memory?: Buffer): Promise<Buffer> {
   }
 }
 
-/** False when it is not there. */
+/** Syncs a file to disk. Returns false if the file does not exist. */
 async function syncFile(path: string): Promise<boolean> {
   const file = await open(path, 'r').catch(unlessMissing);
   await file?.sync().finally(() => file.close());
   return file !== undefined;
 }
 
-/** The content of a chunk; rejects when it is not what its name says. */
+/** Decodes a chunk. Rejects if the content does not match the digest. */
 export async function openChunk(
   blob: Buffer,
   digest: string,

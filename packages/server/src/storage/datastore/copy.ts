@@ -1,4 +1,4 @@
-/** Copies a backup from one datastore to another. Only chunks that are not there are read and sent. */
+/** Copies a backup between datastores. Only chunks that the target lacks are read and transferred. */
 
 import { withMemory } from '../../util/buffer-pool.ts';
 import { inLanes } from '../../util/map-concurrent.ts';
@@ -13,7 +13,7 @@ export interface CopyOptions {
   readonly onProgress: (fraction: number) => void;
 }
 
-/** Gives the bytes that were new there. */
+/** Copies a backup and returns the number of bytes newly stored in the target. */
 export async function copyBackup(
   source: StoredBackup,
   target: NewBackup,
@@ -26,13 +26,13 @@ export async function copyBackup(
     const { filename } = entry;
     if (filename.endsWith('.blob')) {
       const name = filename.slice(0, -'.blob'.length);
-      // The target adds its own.
+      // The target adds its own master key blob.
       if (name === masterBlob) continue;
       const data = await source.blob(name);
       if (data) await target.addBlob(name, data);
       continue;
     }
-    // A server allows only chunks to be used again that have been looked up so.
+    // A backup server allows chunks to be reused only after the previous index has been downloaded.
     await target.previous(filename).catch(() => undefined);
     const onPart = (part: number) => onProgress((number + part) / files.length);
     stored += await copyIndex(source, target, entry, { signal, onProgress: onPart });
@@ -70,7 +70,7 @@ async function copyIndex(
 }
 
 interface CopiedChunks {
-  /** Digests in the copy, where they are others. */
+  /** Maps source digests to target digests, if the encryption keys differ. */
   readonly names: ReadonlyMap<string, Buffer>;
   readonly stored: number;
 }

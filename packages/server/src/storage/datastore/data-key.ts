@@ -1,6 +1,6 @@
 /**
- * The key of encrypted backups. Chunks are named after their content and the key, so that only backups with the same key share
- * them. Formats: pbs-key-config and crypt_config.rs of Proxmox Backup Server.
+ * Encryption keys for backups. A chunk's digest depends on both its content and the key, so only backups with
+ * the same key share chunks. The formats follow pbs-key-config and crypt_config.rs of Proxmox Backup Server.
  */
 import {
   constants,
@@ -17,12 +17,15 @@ import { msg } from '@ryokan/api/text.ts';
 const keyBytes = 32;
 
 export class DataKey {
-  /** `0e:ab:…`: tells keys apart without giving anything away. */
+  /** Identifies the key without revealing it, in the form `0e:ab:…`. */
   readonly fingerprint: string;
-  /** Hashed after the content of a chunk to give its name. */
+  /** Appended to a chunk's content when computing its digest. */
   readonly idKey: Buffer;
 
-  /** `master`: public RSA key in PEM format, for which backups have a copy of this key. */
+  /**
+   * `master` is an RSA public key in PEM format. If it is set, each backup includes a copy of this key
+   * encrypted with the master key.
+   */
   constructor(
     readonly bytes: Buffer,
     readonly master?: string,
@@ -37,7 +40,7 @@ export class DataKey {
     return new DataKey(randomBytes(keyBytes));
   }
 
-  /** The key file as only the owner of the master key can read it; undefined without one. */
+  /** Returns the key file encrypted with the master key, or undefined if there is no master key. */
   forMaster(): Buffer | undefined {
     if (this.master === undefined) return undefined;
     const options = { key: this.master, padding: constants.RSA_PKCS1_PADDING };
@@ -49,7 +52,7 @@ export class DataKey {
   }
 }
 
-/** That of a storage. */
+/** Returns the encryption key of a storage, if it has one. */
 export function keyOf(host: {
   secret(name: 'encryption-key' | 'master-pubkey'): string | undefined;
 }): DataKey | undefined {
@@ -62,18 +65,21 @@ interface KeyFile {
   readonly data?: unknown;
 }
 
-/** The file as `proxmox-backup-client key create --kdf none` writes it. */
+/** Serializes a key in the format written by `proxmox-backup-client key create --kdf none`. */
 export function formatKeyFile(key: DataKey, created = new Date()): string {
   const time = created.toISOString().replace(/\.\d+Z$/, '+00:00');
   const data = key.bytes.toString('base64');
   return JSON.stringify({ kdf: null, created: time, modified: time, data, fingerprint: key.fingerprint });
 }
 
-/** The file of a new key for `autogen`, else what is given. */
+/** Returns a newly generated key file if the value is `autogen`, and otherwise the value itself. */
 export const keyFileFor = (wanted: string): string =>
   wanted === 'autogen' ? formatKeyFile(DataKey.create()) : wanted;
 
-/** Throws ParameterError for `encryption-key`. */
+/**
+ * Parses a key file. Throws a `ParameterError` for `encryption-key` if the file is invalid or has a
+ * passphrase.
+ */
 export function parseKeyFile(text: string, master?: string): DataKey {
   let file: KeyFile | null;
   try {
@@ -96,10 +102,13 @@ export function parseKeyFile(text: string, master?: string): DataKey {
   });
 }
 
-/** The fewest bits of a master key that the file of a key fits into. */
+/** Minimum RSA key size that is large enough to encrypt a key file. */
 const masterBits = 3072;
 
-/** In PEM format, as it is or in base64. Throws ParameterError for `master-pubkey`. */
+/**
+ * Parses a master key given as PEM or base64-encoded PEM. Throws a `ParameterError` for `master-pubkey` if
+ * the key is invalid.
+ */
 export function parseMasterKey(given: string): string {
   const text = given.includes('-----BEGIN') ? given : Buffer.from(given, 'base64').toString('latin1');
   try {
@@ -107,7 +116,7 @@ export function parseMasterKey(given: string): string {
     if (key.asymmetricKeyType === 'rsa' && (key.asymmetricKeyDetails?.modulusLength ?? 0) >= masterBits)
       return key.export({ type: 'spki', format: 'pem' }).toString();
   } catch {
-    // Said below.
+    // Fall through to the error below.
   }
   throw new ParameterError({
     'master-pubkey': msg(

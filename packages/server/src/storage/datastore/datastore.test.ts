@@ -1,4 +1,7 @@
-/** The formats of a datastore against known values, and what becomes of chunks when backups come, go and die. */
+/**
+ * Tests the datastore formats against known vectors, and the chunk lifecycle when backups are created,
+ * removed or interrupted.
+ */
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -89,7 +92,7 @@ test('an encrypted backup is found without its key, and read with it', async () 
   const without = await new FolderDatastore(root).open(made.name);
   await expect(without.chunk(name)).rejects.toThrow(/encrypted/);
   await expect(without.blob('pct.conf')).rejects.toThrow(/encrypted/);
-  // Its chunks are of no use to one with another key.
+  // Only a backup with the same key can reuse these chunks.
   const plain = await new FolderDatastore(root).begin({ type: 'ct', vmid: 100, time: 2000 });
   expect(await plain.previous('root.tar.didx')).toBeUndefined();
   const next = await new FolderDatastore(root, { key }).begin({ type: 'ct', vmid: 100, time: 2000 });
@@ -107,7 +110,7 @@ test('with a master key, each encrypted backup has a copy of its key that only t
     expect(() => parseMasterKey(text)).toThrow(ParameterError);
   const made = await backUp(100, ['one'], 1000, parseKeyFile(formatKeyFile(key), pem));
   await made.finish();
-  // Without the data key: that is what it is for.
+  // Open the backup without the data key, which is the case that the master key is meant for.
   const backup = await new FolderDatastore(root).open(made.name);
   const sealed = (await backup.blob('rsa-encrypted.key')) ?? Buffer.alloc(0);
   const [file, master] = [join(root, 'sealed'), join(root, 'master.pem')];
@@ -145,7 +148,6 @@ test('indexes are those of Proxmox Backup Server', () => {
   }
 });
 
-/** Indexes of any size come back as they were. */
 test('an index survives its file', () => {
   for (const size of [1, chunkSize - 1, chunkSize, chunkSize + 1, 17 * chunkSize + 4096]) {
     const index = new FixedIndex(size);
@@ -216,7 +218,7 @@ test('a collection removes what no backup names, and nothing that a running one 
   await (await backUp(101, ['shared', 'second'])).finish();
   expect(await collect(root)).toEqual({ chunks: 0, bytes: 0, waitsFor: [] });
   const running = await backUp(102, ['first', 'new']);
-  // Its index is written last; until then nobody knows what it has counted on.
+  // Simulate a backup that has not written its index yet, so the chunks it relies on are unknown.
   const late = await readFile(join(running.folder, 'root.tar.didx'));
   await rm(join(running.folder, 'root.tar.didx'));
   await removeSnapshot(root, first.name);

@@ -1,7 +1,8 @@
 /**
- * Deduplicated backups, wherever they are: in a folder of this node (folder-datastore.ts) or on a server. All have the parts and
- * formats of Proxmox Backup Server: chunks named after their content, an index for each disk or stream, small files as
- * blobs, and a manifest that names the others.
+ * Interface to a store of deduplicated backups, either in a local directory (folder-datastore.ts) or on a
+ * server. All implementations use the Proxmox Backup Server formats. A backup consists of content-addressed
+ * chunks, one index per disk or stream, blobs for small files, and a manifest that lists the indexes and
+ * blobs.
  */
 import { sha256OnThread } from '../../host/native/sha256.ts';
 import type { DataKey } from './data-key.ts';
@@ -9,24 +10,30 @@ import { type DynamicIndex, type FixedIndex, zerosDigest } from './index-file.ts
 import type { ManifestEntry, SnapshotType } from './manifest.ts';
 
 export interface Datastore {
-  /** New backups of the storage go here; otherwise they become archives, and only earlier ones are here. */
+  /**
+   * True if new backups on the storage are written to this datastore. If false, new backups are archives and
+   * the datastore holds only older backups.
+   */
   readonly isTarget: boolean;
-  /** Folder, or server and name, for messages. */
+  /** Location to show in messages, either a directory or a server and datastore name. */
   readonly place: string;
   /**
-   * The caller holds the guest: what else is unfinished of it belongs to backups that have died. `onName` is told of the
-   * backup's name before anything is made.
+   * Starts a backup. The caller must hold the guest lock, so any other unfinished backup of the guest is left
+   * over from an interrupted run. `onName` is called with the backup name before anything is created.
    */
   begin(wish: NewBackupWish, onName?: (name: string) => void): Promise<NewBackup>;
-  /** Rejects with 'not-found'. */
+  /** Opens a backup for reading. Rejects with 'not-found' if it does not exist. */
   open(name: string): Promise<StoredBackup>;
-  /** Removes what a backup that has died leaves; a finished one stays. */
+  /** Removes the remains of an interrupted backup. Does nothing if the backup is finished. */
   dropUnfinished(name: string): Promise<void>;
   /** Adds the log to a finished backup. */
   writeLog(name: string, text: string): Promise<void>;
-  /** Keeps a file beside the backups, in place of an earlier one. Absent where that is a folder anyway. */
+  /**
+   * Stores a file alongside the backups, replacing any previous version. Not implemented by datastores that
+   * are plain directories.
+   */
   keepFile?(name: string, data: Buffer): Promise<void>;
-  /** Frees the space of removed backups; absent where the server does it by itself. */
+  /** Frees the space of removed backups. Not implemented if the server runs its own garbage collection. */
   collect?(signal?: AbortSignal): Promise<Collected>;
 }
 
@@ -38,87 +45,98 @@ export interface NewBackupWish {
 }
 
 export interface Collected {
-  /** Chunks that are gone, and their bytes in the store. */
+  /** Number of chunks deleted and, below, the bytes freed. */
   readonly chunks: number;
   readonly bytes: number;
-  /** Backups that have to end first. */
+  /** Running backups that must end before more space can be freed. */
   readonly waitsFor: readonly string[];
 }
 
-/** Takes chunks. */
+/** Destination for the chunks of a new backup. */
 export interface ChunkSink {
-  /** With it, chunks have other names, and are encrypted. */
+  /** Encryption key. If set, chunks are encrypted and their digests depend on the key. */
   readonly key?: DataKey | undefined;
-  /** Is the content there already? It is kept for this backup then. */
+  /** Returns true if the chunk already exists, in which case it is retained for this backup. */
   reuse(digest: string): Promise<boolean>;
-  /** Stores content that is not there yet; gives its size in the store. */
+  /** Stores a new chunk and returns its stored size in bytes. */
   insert(digest: string, content: Buffer): Promise<number>;
 }
 
-/** The chunks of one disk or stream of a new backup. */
+/** Writer for the chunks of one disk or stream in a new backup. */
 export interface NewIndex extends ChunkSink {
-  /** All its chunks are stored. */
+  /** Writes the index. All of its chunks must already be stored. */
   finish(index: FixedIndex | DynamicIndex): Promise<void>;
 }
 
-/** A backup that is being made. */
+/** A backup in progress. */
 export interface NewBackup {
-  /** `vm/100/2026-01-31T23:59:59Z` */
+  /** Backup name, such as `vm/100/2026-01-31T23:59:59Z`. */
   readonly name: string;
   readonly vmid: number;
-  /** Hexadecimal. By it a running guest knows what it has changed since this very backup. */
+  /** Unique ID in hex. It ties the dirty bitmap of a running guest to this specific backup. */
   readonly uuid: string;
-  /** The last backup of this guest, which `previous` looks into. */
+  /** Name of the guest's most recent backup, which `previous` reads from. */
   readonly lastName: string | undefined;
-  /** An index (`drive-scsi0.img.fidx`) of the last backup of this guest, whose chunks can be used again; with its uuid. */
+  /**
+   * Returns an index file (such as `drive-scsi0.img.fidx`) and the UUID of the guest's most recent backup.
+   * The chunks of that index can be reused.
+   */
   previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined>;
   addBlob(name: string, data: Buffer): Promise<void>;
-  /** `name`: `drive-scsi0.img` with the bytes of the disk, or `root.tar` for a stream. */
+  /**
+   * Starts an index. For a disk, pass a name such as `drive-scsi0.img` and the disk size in bytes. For a
+   * stream, pass only a name such as `root.tar`.
+   */
   beginIndex(name: string, size?: number): Promise<NewIndex>;
-  /** The backup is there, and safe, when this has resolved. */
+  /** Completes the backup. It is durably stored once the promise resolves. */
   finish(): Promise<void>;
-  /** Lets connections go; without `finish` the backup is given up. */
+  /** Closes any connections. The backup is abandoned if `finish` was not called. */
   close(): void;
 }
 
-/** A backup to be read. */
+/** A backup opened for reading. */
 export interface StoredBackup {
   readonly name: string;
   readonly files: readonly ManifestEntry[];
-  /** That of the storage. */
+  /** Encryption key of the storage. */
   readonly key?: DataKey | undefined;
-  /** Undefined when it has none of this name (`qemu-server.conf`). */
+  /**
+   * Returns the content of a blob such as `qemu-server.conf`, or undefined if the backup does not contain it.
+   */
   blob(name: string): Promise<Buffer | undefined>;
-  /** The file of an index, whose checksum is that of the manifest. */
+  /** Returns an index file after checking its checksum against the manifest. */
   index(filename: string): Promise<Buffer>;
   /**
-   * Content of a chunk. Rejects when it is missing or damaged, and with 'unsupported' when its key is. `memory`: for the content, where
-   * there is enough of it (util/buffer-pool.ts).
+   * Returns the content of a chunk, using `memory` if it is large enough (see util/buffer-pool.ts). Rejects
+   * if the chunk is missing or corrupt, and with 'unsupported' if its encryption key is not available.
    */
   chunk(digest: string, memory?: Buffer): Promise<Buffer>;
-  /** Digests of zeros that a chunk of so many bytes may have. */
+  /** Returns the possible digests of an all-zero chunk of `length` bytes. */
   zeros(length: number): readonly string[];
   /** Moves a corrupt chunk away without deleting it, so that the next backup stores it again. Ignores a missing chunk. */
   quarantine?(digest: string): Promise<void>;
-  /** Notes the result of a verification. */
+  /** Records the result of a verification. */
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;
   close(): void;
 }
 
 export interface AddedChunk {
   readonly digest: Buffer;
-  /** Bytes that it takes in the store; 0 when it was there already. */
+  /** Bytes added to the store, or 0 if the chunk already existed. */
   readonly stored: number;
 }
 
-/** Stores the content unless it is there. */
+/** Stores a chunk unless it already exists. */
 export async function addChunk(sink: ChunkSink, content: Buffer): Promise<AddedChunk> {
   const digest = await digestOf(content, sink.key);
   const name = digest.toString('hex');
   return { digest, stored: (await sink.reuse(name)) ? 0 : await sink.insert(name, content) };
 }
 
-/** Of zeros there are many, and one look at the store is enough. */
+/**
+ * Zero chunks already added to each sink, by length. They are very common, so each is looked up in the store
+ * only once.
+ */
 const seenZeros = new WeakMap<ChunkSink, Map<number, Promise<number>>>();
 
 export async function addZeros(sink: ChunkSink, length: number): Promise<AddedChunk> {
@@ -131,6 +149,6 @@ export async function addZeros(sink: ChunkSink, length: number): Promise<AddedCh
   return { digest, stored: isFirst ? await stored : await stored.then(() => 0) };
 }
 
-/** The name of a chunk. */
+/** Computes the digest that identifies a chunk. */
 export const digestOf = (content: Buffer, key?: DataKey): Promise<Buffer> =>
   sha256OnThread(content, key?.idKey);

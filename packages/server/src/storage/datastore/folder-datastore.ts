@@ -1,4 +1,4 @@
-/** A datastore in a folder: what is written to it and read from it. */
+/** Datastore implementation that reads and writes backups in a local directory. */
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -25,9 +25,9 @@ import {
 
 export interface FolderDatastoreOptions {
   readonly isTarget?: boolean;
-  /** New backups are encrypted with it. */
+  /** Encryption key for new backups. */
   readonly key?: DataKey | undefined;
-  /** For so long, new backups cannot be removed. */
+  /** Number of days during which a new backup cannot be removed. */
   readonly immutableDays?: number | undefined;
 }
 
@@ -52,7 +52,7 @@ export class FolderDatastore implements Datastore {
     const { place: root } = this;
     for (const name of await snapshotFolders(root, vmid))
       if (name.startsWith(`${type}/`)) await dropUnfinished(root, name);
-    // A clock that was set back must not make a backup older than the last one.
+    // Keep timestamps increasing even if the clock has been set back.
     const last = (await listSnapshots(root, vmid)).filter((one) => one.type === type).at(-1);
     const wish = { type, vmid, time: Math.max(time, (last?.time ?? 0) + 1) };
     const backup = new NewFolderBackup(new ChunkStore(root, this.key), wish, last, this.immutableDays);
@@ -99,7 +99,7 @@ export class NewFolderBackup implements NewBackup {
     return this.wish.vmid;
   }
 
-  /** It stands in all indexes of the backup. */
+  /** The UUID is written to every index of the backup. */
   get uuid(): string {
     return this.id.toString('hex');
   }
@@ -112,7 +112,7 @@ export class NewFolderBackup implements NewBackup {
     return join(this.store.root, this.name);
   }
 
-  /** Tells collections that chunks are in use. */
+  /** Creates the backup directory, which tells garbage collection that a backup is in progress. */
   async makeFolder(): Promise<void> {
     await mkdir(this.folder, { recursive: true, mode: 0o755 });
     const group = dirname(this.folder);
@@ -215,6 +215,6 @@ class FolderBackup implements StoredBackup {
   }
 }
 
-/** Names of chunks of zeros, without a key and with it. */
+/** Returns the digests of an all-zero chunk, both unencrypted and, if `key` is given, encrypted. */
 export const zeroNames = (length: number, key: DataKey | undefined): readonly string[] =>
   (key ? [undefined, key] : [undefined]).map((one) => zerosDigest(length, one).toString('hex'));

@@ -1,4 +1,4 @@
-/** After backups of a storage have been removed: frees what only they had, where the storage is deduplicated. */
+/** Runs garbage collection on a deduplicated storage after backups have been removed. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';

@@ -1,12 +1,12 @@
 /**
- * Frees the space of chunks that no backup names any more, next to running backups and without trusting a clock:
- *
- * 1. Chunks that no index names are set aside in a folder of this collection, where readers and backups still find them.
- * 2. The backups that are unfinished then may have counted on such a chunk. The collection waits until they have ended, be it
- *    until the next run.
- * 3. What an index names by then is put back; the rest goes.
- *
- * Every step can break off and be repeated.
+ * Garbage collection of chunks that no backup references. It is safe to run during backups and does not rely
+ * on timestamps:
+ * 1. Move unreferenced chunks to a trash directory for this run, where readers and backups can still find
+ *    them.
+ * 2. Wait for the backups that are unfinished at that point, because they may rely on a trashed chunk. The
+ *    wait may last until a later run.
+ * 3. Restore the chunks that an index references by then, and delete the rest.
+ * Every step can be interrupted and repeated.
  */
 import { randomUUID } from 'node:crypto';
 import type { Dirent } from 'node:fs';
@@ -20,17 +20,20 @@ import { digestsIn } from './index-file.ts';
 import { manifestFile } from './manifest.ts';
 import { snapshotFolders } from './snapshots.ts';
 
-/** In the folder of a collection: what it waits for. */
+/** File in each trash directory that records what the collection is waiting for. */
 const waitingFile = 'waiting.json';
 
 interface Waiting {
-  /** Names of backups that were unfinished. */
+  /** Names of the backups that were unfinished when the chunks were trashed. */
   readonly backups: readonly string[];
-  /** Unfinished files of chunks. */
+  /** Temporary chunk files to delete once those backups have ended. */
   readonly files: readonly string[];
 }
 
-/** Runs what is due; cheap when no backup has been removed. Rejects, and removes nothing, when an index cannot be read. */
+/**
+ * Runs any pending garbage collection. This is cheap if no backup has been removed. If an index cannot be
+ * read, rejects without deleting any chunks.
+ */
 export async function collect(root: string, signal?: AbortSignal): Promise<Collected> {
   const store = new ChunkStore(root);
   const isWanted = await rm(join(root, collectFile)).then(
@@ -70,7 +73,10 @@ async function setAside(store: ChunkStore, signal: AbortSignal | undefined): Pro
   await writeWaiting(store, folder, files);
 }
 
-/** Who began before this moment may count on what has been set aside; who comes later finds it there. */
+/**
+ * Records the backups that are currently unfinished, since they may rely on trashed chunks. Backups that
+ * start later find those chunks in the trash themselves.
+ */
 async function writeWaiting(store: ChunkStore, folder: string, files: readonly string[]): Promise<Waiting> {
   const waiting: Waiting = { backups: await unfinished(store.root), files };
   await writeFileAtomic(join(folder, waitingFile), JSON.stringify(waiting));
@@ -80,7 +86,7 @@ async function writeWaiting(store: ChunkStore, folder: string, files: readonly s
 async function complete(store: ChunkStore, name: string, signal?: AbortSignal): Promise<Collected> {
   const folder = join(store.trash, name);
   const text = await readFile(join(folder, waitingFile), 'utf8').catch(unlessMissing);
-  // A collection that broke off before it knew whom to wait for.
+  // The file is missing if the collection was interrupted before it recorded the unfinished backups.
   const waiting = text ? (JSON.parse(text) as Waiting) : await writeWaiting(store, folder, []);
   const present = new Set(await unfinished(store.root));
   const waitsFor = waiting.backups.filter((one) => present.has(one));
@@ -113,7 +119,10 @@ async function unfinished(root: string): Promise<string[]> {
   return names;
 }
 
-/** From all indexes below the root, also those of namespaces and of backups of hosts, which this program does not make. */
+/**
+ * Returns the digests referenced by any index under `root`, including namespaces and host backups created by
+ * other tools.
+ */
 async function digestsInUse(root: string, signal: AbortSignal | undefined): Promise<ReadonlySet<string>> {
   const found = new Set<string>();
   const visit = async (folder: string): Promise<void> => {

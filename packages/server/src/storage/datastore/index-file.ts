@@ -1,13 +1,14 @@
 /**
- * Indexes of a datastore: which chunks make up a disk (fixed: all of one size) or a stream (dynamic: each with its end).
- * Source of the formats: pbs-datastore/src/fixed_index.rs and dynamic_index.rs of Proxmox Backup Server.
+ * Index files, which list the chunks of a disk or stream. Disks use a fixed index with equally sized chunks.
+ * Streams use a dynamic index that records the end offset of each chunk. The formats are defined in
+ * pbs-datastore/src/fixed_index.rs and dynamic_index.rs of Proxmox Backup Server.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 
-/** Bytes of a chunk of a disk. */
+/** Size of a disk chunk in bytes. */
 export const chunkSize = 4 * 1024 ** 2;
 export const digestSize = 32;
 
@@ -17,12 +18,14 @@ const headerSize = 4096;
 const at = { uuid: 8, created: 24, checksum: 32, size: 64, chunkSize: 72 } as const;
 const dynamicEntry = 8 + digestSize;
 
-/** The chunks of a disk in order; the last one may be shorter. */
+/** Ordered list of the chunks of a disk. The last chunk may be shorter than the others. */
 export class FixedIndex {
   readonly count: number;
   readonly digests: Buffer;
 
-  /** `size`: bytes of the disk. Without `digests` they are still to be set. */
+  /**
+   * `size` is the disk size in bytes. If `digests` is omitted, the caller fills in the digests with `set`.
+   */
   constructor(
     readonly size: number,
     digests?: Buffer,
@@ -40,7 +43,7 @@ export class FixedIndex {
     digest.copy(this.digests, chunk * digestSize);
   }
 
-  /** Bytes of a chunk. */
+  /** Returns the length of a chunk in bytes. */
   lengthOf(chunk: number): number {
     return Math.min(chunkSize, this.size - chunk * chunkSize);
   }
@@ -49,12 +52,15 @@ export class FixedIndex {
     return chunk * chunkSize;
   }
 
-  /** Digests of chunks of this disk that hold zeros alone, hexadecimal: those of a whole one, and those of the last. */
+  /**
+   * Returns the hex digests that indicate an all-zero chunk on this disk, for both full-size chunks and the
+   * last chunk.
+   */
   zeroDigests(backup: { zeros(length: number): readonly string[] }): ReadonlySet<string> {
     return new Set([0, this.count - 1].flatMap((chunk) => backup.zeros(this.lengthOf(chunk))));
   }
 
-  /** The chunks with the places at which they begin. */
+  /** Yields the digest and start offset of each chunk. */
   *places(): Generator<{ readonly digest: Buffer; readonly offset: number }> {
     for (let chunk = 0; chunk < this.count; chunk++)
       yield { digest: this.digest(chunk), offset: this.offsetOf(chunk) };
@@ -64,7 +70,7 @@ export class FixedIndex {
     return sha256(this.digests).toString('hex');
   }
 
-  /** `created`: seconds since the epoch. */
+  /** Serializes the index. `created` is in seconds since the epoch. */
   encode(created: number, uuid = randomBytes(16)): Buffer {
     const header = headerOf(fixedMagic, created, uuid, sha256(this.digests));
     header.writeBigUInt64LE(BigInt(this.size), at.size);
@@ -72,7 +78,7 @@ export class FixedIndex {
     return Buffer.concat([header, this.digests]);
   }
 
-  /** Throws RyokanError when the file is damaged. */
+  /** Parses an index file. Throws RyokanError if the file is corrupt. */
   static decode(file: Buffer): FixedIndex {
     const body = bodyOf(file, fixedMagic);
     if (file.readBigUInt64LE(at.chunkSize) !== BigInt(chunkSize)) throw damaged();
@@ -82,13 +88,13 @@ export class FixedIndex {
 
 export interface StreamChunk {
   readonly digest: Buffer;
-  /** Bytes. */
+  /** Length in bytes. */
   readonly length: number;
 }
 
-/** The chunks of a stream, appended in order. */
+/** Append-only list of the chunks of a stream. */
 export class DynamicIndex {
-  /** Bytes of the stream. */
+  /** Total size of the stream in bytes. */
   size = 0;
   private readonly chunks: StreamChunk[] = [];
 
@@ -142,10 +148,13 @@ export class DynamicIndex {
   }
 }
 
-/** The identifier in an index of either kind, hexadecimal. */
+/** Returns the UUID of a fixed or dynamic index file, in hex. */
 export const uuidOf = (file: Buffer): string => file.subarray(at.uuid, at.uuid + 16).toString('hex');
 
-/** The digests in an index of either kind, for those who only ask which chunks are in use. */
+/**
+ * Yields the chunk digests of a fixed or dynamic index file, for callers that only need to know which chunks
+ * are in use.
+ */
 export function* digestsIn(file: Buffer): Generator<Buffer> {
   const isDynamic = file.subarray(0, 8).equals(dynamicMagic);
   if (isDynamic) for (const { digest } of DynamicIndex.decode(file)) yield digest;
@@ -159,7 +168,7 @@ export const sha256 = (data: Buffer): Buffer => createHash('sha256').update(data
 
 const knownZeros = new Map<string, Buffer>();
 
-/** Of so many zeros, as they are called with the key. */
+/** Returns the digest of an all-zero chunk of `length` bytes under the given key. */
 export function zerosDigest(length: number, key?: DataKey): Buffer {
   const name = `${length} ${key?.fingerprint ?? ''}`;
   const known =

@@ -1,6 +1,7 @@
 /**
- * `index.json.blob`: names the files of a backup with their checksums. It comes last: a folder without it is not a backup yet, or
- * not any more. It is never encrypted, so that a backup can be listed without its key.
+ * The backup manifest (`index.json.blob`), which lists the files of a backup with their checksums. It is
+ * written last, so a directory without a manifest is a backup that is unfinished or being removed. The
+ * manifest is never encrypted, so that backups can be listed without their key.
  */
 import { msg } from '@ryokan/api/text.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
@@ -13,9 +14,9 @@ export type SnapshotType = 'vm' | 'ct';
 
 export interface ManifestEntry {
   readonly filename: string;
-  /** Of an index: bytes of the disk or stream. Of a blob: bytes of the file. */
+  /** Size in bytes of the disk or stream (for an index) or of the file itself (for a blob). */
   readonly size: number;
-  /** Hexadecimal SHA-256. */
+  /** SHA-256 checksum in hex. */
   readonly csum: string;
   readonly 'crypt-mode': 'none' | 'sign-only' | 'encrypt';
 }
@@ -27,12 +28,15 @@ export interface Manifest {
   readonly 'backup-time': number;
   readonly files: readonly ManifestEntry[];
   readonly signature: string | null;
-  /** What may be changed later: notes, the result of a verification; and the fingerprint of the key. */
+  /**
+   * Unsigned metadata. Holds the key fingerprint and the fields that may change later, such as notes and the
+   * verification result.
+   */
   readonly unprotected?: Readonly<Record<string, unknown>>;
 }
 
 export interface ManifestOf {
-  /** `host` for what belongs to a node; its id is a name. */
+  /** Backups of a node use the type `host`, and their `vmid` is a name. */
   readonly type: SnapshotType | 'host';
   readonly vmid: number | string;
   readonly time: number;
@@ -41,14 +45,17 @@ export interface ManifestOf {
   readonly unprotected?: Readonly<Record<string, unknown>>;
 }
 
-/** The copy of the data key for the owner of the master key: the one file of an encrypted backup that has no need of it. */
+/**
+ * Blob that holds the data key encrypted with the master key. It is the only data blob of an encrypted backup
+ * that can be read without the data key.
+ */
 export const masterBlob = 'rsa-encrypted.key';
 
-/** The key that a file of a backup is encrypted with. */
+/** Returns the key with which a file of a backup is encrypted, if any. */
 export const keyFor = (name: string, key: DataKey | undefined): DataKey | undefined =>
   name.startsWith(masterBlob) ? undefined : key;
 
-/** Adds that copy, where there is a master key. */
+/** Adds the encrypted copy of the data key to a backup, if a master key is configured. */
 export async function addMasterBlob(
   backup: { addBlob(name: string, data: Buffer): Promise<void> },
   key: DataKey | undefined,
@@ -64,7 +71,7 @@ export const entryOf = (
   key: DataKey | undefined,
 ): ManifestEntry => ({ filename, size, csum, 'crypt-mode': keyFor(filename, key) ? 'encrypt' : 'none' });
 
-/** The manifest of a new backup, signed where there is a key. */
+/** Builds the manifest of a new backup and signs it if a key is given. */
 export function newManifest({ type, vmid, time, files, key, unprotected }: ManifestOf): Manifest {
   const content = { 'backup-type': type, 'backup-id': String(vmid), 'backup-time': time, files };
   return {
@@ -77,7 +84,7 @@ export function newManifest({ type, vmid, time, files, key, unprotected }: Manif
 export const encodeManifest = (manifest: Manifest): Promise<Buffer> =>
   encodeBlob(Buffer.from(JSON.stringify(manifest)));
 
-/** Rejects when it is damaged, or was changed by somebody without the key. */
+/** Parses a manifest. Rejects if it is corrupt or its signature does not match. */
 export async function decodeManifest(blob: Buffer, key?: DataKey): Promise<Manifest> {
   const manifest = JSON.parse((await decodeBlob(blob)).toString('utf8')) as Manifest;
   const { signature, unprotected, ...content } = manifest;
@@ -91,7 +98,7 @@ export async function decodeManifest(blob: Buffer, key?: DataKey): Promise<Manif
   return manifest;
 }
 
-/** One text for one value: keys in order, nothing between them. */
+/** Serializes a value as canonical JSON, with sorted keys and no whitespace. */
 function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
@@ -102,7 +109,10 @@ function canonical(value: unknown): string {
   return `{${parts.join(',')}}`;
 }
 
-/** The file's entry, when its checksum is that of the index. */
+/**
+ * Returns the index file if its checksum matches its manifest entry. Throws if the file is missing or does
+ * not match.
+ */
 export function demandIndex(
   files: readonly ManifestEntry[],
   filename: string,

@@ -1,4 +1,4 @@
-/** Backups that another node of the cluster copies from this one's folder. */
+/** Tests copying backups from a datastore directory that another cluster node serves. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';

@@ -1,6 +1,7 @@
 /**
- * The folder of a datastore, read by another node of the cluster: HTTP on connections that only the owner of the key can open (see
- * streams/node-stream.ts). The other node reads it as it reads a bucket, chunk by chunk, and asks for no more than it lacks.
+ * Serves a datastore directory to another cluster node over HTTP. Connections require the stream key (see
+ * streams/node-stream.ts). The other node treats the directory like an S3 bucket and requests only the chunks
+ * that it lacks.
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
@@ -22,7 +23,7 @@ export interface ServedFolder {
   close(): void;
 }
 
-/** `host`: address of this node in the cluster. */
+/** Starts serving the datastore at `root`. `host` is the cluster address of this node. */
 export async function serveFolder(root: string, host: string): Promise<ServedFolder> {
   const { server, address } = await listenForNode(host);
   const http = createServer(
@@ -59,7 +60,7 @@ async function respond(root: string, url: string, answer: ServerResponse): Promi
   answer.writeHead(data ? 200 : 404, { 'Content-Length': data?.length ?? 0 }).end(data);
 }
 
-/** Chunks and files of backups, and nothing else that may lie in the folder. */
+/** Reads a chunk or a backup file. Returns undefined for any other path in the directory. */
 async function objectIn(root: string, key: string): Promise<Buffer | undefined> {
   const digest = /^\.chunks\/[0-9a-f]{4}\/([0-9a-f]{64})$/.exec(key)?.[1];
   if (digest) return new ChunkStore(root).blob(digest);
@@ -80,7 +81,7 @@ async function objectsIn(root: string, prefix: string): Promise<StoredObject[]> 
   return found;
 }
 
-/** The folder, from the other side. */
+/** Read-only client for a datastore directory served by another node. */
 export class NodeFolder implements ObjectStore {
   private readonly agent: Agent;
 

@@ -1,6 +1,6 @@
 /**
- * The backups in a folder, in the layout of Proxmox Backup Server: `vm/100/2026-01-31T23:59:59Z/` with the configuration as a blob,
- * an index for each disk, and the manifest.
+ * Manages the backups in a directory, using the Proxmox Backup Server layout. Each backup is a subdirectory
+ * such as `vm/100/2026-01-31T23:59:59Z/` that holds the config blob, one index per disk and the manifest.
  */
 import type { Dirent } from 'node:fs';
 import { readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
@@ -20,50 +20,50 @@ import {
 const protectedFile = '.protected';
 
 export interface SnapshotInfo {
-  /** `vm/100/2026-01-31T23:59:59Z` */
+  /** Backup name, such as `vm/100/2026-01-31T23:59:59Z`. */
   readonly name: string;
   readonly type: SnapshotType;
   readonly vmid: number;
   /** Seconds since the epoch. */
   readonly time: number;
-  /** Bytes of what was backed up. */
+  /** Size of the backed-up data in bytes. */
   readonly size: number;
   readonly notes?: string;
   readonly protected: boolean;
   /** Result of the last verification. */
   readonly verified?: 'ok' | 'failed';
-  /** Fingerprint of the key that it is encrypted with. */
+  /** Fingerprint of the encryption key, if the backup is encrypted. */
   readonly encrypted?: string;
-  /** Seconds since the epoch; until then nobody can remove it. */
+  /** Time before which the backup cannot be removed, in seconds since the epoch. */
   readonly immutableUntil?: number;
 }
 
-/** `2026-01-31T23:59:59Z` */
+/** Formats a timestamp for a backup name, such as `2026-01-31T23:59:59Z`. */
 export const snapshotTime = (seconds: number): string =>
   new Date(seconds * 1000).toISOString().replace(/\.\d+Z$/, 'Z');
 
 const immutableField = 'ryokan-immutable-until';
 
-/** What the manifest of a new backup says that cannot be removed for some days. */
+/** Returns the manifest field that makes a new backup immutable for the given number of days. */
 export const immutableFor = (days: number): Readonly<Record<string, unknown>> => ({
   [immutableField]: Math.floor(Date.now() / 1000) + days * 86_400,
 });
 
 const namePattern = /^(vm|ct)\/([1-9]\d{2,8})\/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)$/;
 
-/** Type, guest and time in the name of a backup; undefined for what is none. */
+/** Parses a backup name into type, VMID and time. Returns undefined if the name is invalid. */
 export function partsOfName(name: string): Pick<SnapshotInfo, 'type' | 'vmid' | 'time'> | undefined {
   const [, type, id, time = ''] = namePattern.exec(name) ?? [];
   if (type === undefined) return undefined;
   return { type: type as SnapshotType, vmid: Number(id), time: Math.floor(Date.parse(time) / 1000) };
 }
 
-/** Rejects with 'ENOENT' when there is none. */
+/** Reads the manifest in a backup directory. Rejects with 'ENOENT' if it does not exist. */
 export async function readManifest(folder: string, key?: DataKey): Promise<Manifest> {
   return decodeManifest(await readFile(join(folder, manifestFile)), key);
 }
 
-/** Replaces notes or the result of a verification. */
+/** Updates unsigned manifest fields, such as the notes or the verification result. */
 export async function changeManifest(
   folder: string,
   changes: Readonly<Record<string, unknown>>,
@@ -109,7 +109,7 @@ export function infoFrom(
   };
 }
 
-/** All finished backups, or those of one guest. */
+/** Lists finished backups, optionally only those of one guest. */
 export async function listSnapshots(root: string, vmid?: number): Promise<SnapshotInfo[]> {
   const found: SnapshotInfo[] = [];
   for (const name of await snapshotFolders(root, vmid)) {
@@ -119,7 +119,7 @@ export async function listSnapshots(root: string, vmid?: number): Promise<Snapsh
   return found;
 }
 
-/** The names of all backups, finished or not. */
+/** Returns the names of all backups, including unfinished ones. */
 export async function snapshotFolders(root: string, vmid?: number): Promise<string[]> {
   const names: string[] = [];
   for (const type of ['vm', 'ct']) {
@@ -130,10 +130,11 @@ export async function snapshotFolders(root: string, vmid?: number): Promise<stri
   return names.filter((name) => namePattern.test(name)).sort();
 }
 
-/** Rejects with 'not-found' when there is none. */
+/** Removes a backup and requests garbage collection of its chunks. */
 export async function removeSnapshot(root: string, name: string): Promise<void> {
   const folder = join(root, name);
-  // Without it the rest is no backup any more, whatever happens.
+  // Remove the manifest first, so that an interrupted removal never leaves something that looks like a valid
+  // backup.
   await rm(join(folder, manifestFile), { force: true });
   await new ChunkStore(root).wantCollection();
   await rm(folder, { recursive: true, force: true });
@@ -144,7 +145,7 @@ export async function removeSnapshot(root: string, name: string): Promise<void> 
   }
 }
 
-/** What a backup that has died leaves; a finished one stays. */
+/** Removes the remains of an interrupted backup. Does nothing if the backup is finished. */
 export async function dropUnfinished(root: string, name: string): Promise<void> {
   const manifest = await stat(join(root, name, manifestFile)).catch(unlessMissing);
   if (!manifest) await removeSnapshot(root, name);

@@ -1,4 +1,4 @@
-/** Disks of a datastore, served over NBD and read by the client of this project and by QEMU's programs. */
+/** Tests reading a datastore disk that is served over NBD. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -45,7 +45,7 @@ test('a stored disk is read at any place, its holes are known', async () => {
     ]);
     await expect(client.write(0, Buffer.from('x'))).rejects.toThrow();
     client.close();
-    // Zeros are not looked up, and a chunk that was read is kept.
+    // Zero chunks are never fetched, and other chunks are cached after the first read.
     expect(reads.length).toBe(2);
   } finally {
     server.close();

@@ -1,16 +1,16 @@
-/** A disk in a datastore, read at any place. */
+/** Provides random read access to a disk in a datastore. */
 import type { Extent } from '../nbd/client.ts';
 import type { ServedDisk } from '../nbd/server.ts';
 import type { StoredBackup } from './datastore.ts';
 import { chunkSize, type FixedIndex } from './index-file.ts';
 
-/** Chunks that are kept unpacked: a booting system reads small pieces here and there. */
+/** Number of decompressed chunks to cache. A booting guest makes many small, scattered reads. */
 const kept = 24;
 
 export class StoredDisk implements ServedDisk {
   readonly size: number;
   private readonly zeros: ReadonlySet<string>;
-  /** In order of their last use. */
+  /** Chunk cache, ordered from least to most recently used. */
   private readonly recent = new Map<string, Promise<Buffer>>();
 
   constructor(
@@ -57,7 +57,7 @@ export class StoredDisk implements ServedDisk {
     const known = this.recent.get(digest) ?? this.backup.chunk(digest);
     this.recent.delete(digest);
     this.recent.set(digest, known);
-    // A chunk that could not be read may be there the next time.
+    // Do not cache failures, because a later read may succeed.
     known.catch(() => this.recent.delete(digest));
     const [oldest] = this.recent.keys();
     if (this.recent.size > kept && oldest !== undefined) this.recent.delete(oldest);

@@ -1,9 +1,12 @@
-/** A stream in a datastore, read at any place. */
+/** Provides random read access to a stream in a datastore. */
 import type { StoredBackup } from './datastore.ts';
 import type { DynamicIndex } from './index-file.ts';
 
 const mib = 1024 ** 2;
-/** Long holes are cut into the longest chunks there can be: here, and by Proxmox Backup Server's own client. */
+/**
+ * Chunk sizes at which to check for holes. Long holes are split into chunks of the maximum size, which is 4
+ * MiB in Ryokan and 16 MiB in the Proxmox Backup client.
+ */
 const holeSizes: ReadonlySet<number> = new Set([4 * mib, 16 * mib]);
 
 interface Part {
@@ -13,7 +16,7 @@ interface Part {
 }
 
 export interface StreamPiece {
-  /** Hexadecimal, of the whole chunk. */
+  /** Hex digest of the whole chunk. */
   readonly digest: string;
   readonly offset: number;
   readonly length: number;
@@ -38,7 +41,7 @@ export class StoredStream {
     this.size = start;
   }
 
-  /** Rejects when the stream ends before. */
+  /** Reads `length` bytes at `offset`. Rejects if the range extends past the end of the stream. */
   async read(offset: number, length: number): Promise<Buffer> {
     const parts: Buffer[] = [];
     for await (const piece of this.pieces(offset, length)) parts.push(piece);
@@ -51,7 +54,7 @@ export class StoredStream {
     for (let place = offset, number = this.find(offset); place < end; number++) {
       const part = this.parts[number] as Part;
       const data = await this.chunk(part);
-      // The next one is under way while this one is used.
+      // Prefetch the next chunk while the caller processes this one.
       const next = this.parts[number + 1];
       if (next && next.start < end) this.chunk(next).catch(() => {});
       yield data.subarray(place - part.start, Math.min(end, part.end) - part.start);
@@ -59,7 +62,7 @@ export class StoredStream {
     }
   }
 
-  /** The chunks of a part of the stream, each with the piece of it that belongs to the part. */
+  /** Yields each chunk that overlaps the given range, with the offset and length of the overlap. */
   *chunksIn(offset: number, length: number): Generator<StreamPiece> {
     const end = offset + length;
     for (let place = offset, number = this.find(offset); place < end; number++) {
@@ -71,7 +74,10 @@ export class StoredStream {
     }
   }
 
-  /** Where a part of the stream has data, relative to its beginning: holes are known by their chunks, without reading. */
+  /**
+   * Returns the data extents within the given range, relative to `offset`. Holes are detected by chunk
+   * digest, without reading any data.
+   */
   ranges(offset: number, length: number): { readonly offset: number; readonly length: number }[] {
     const end = offset + length;
     const found: { offset: number; length: number }[] = [];
@@ -99,7 +105,7 @@ export class StoredStream {
     return data;
   }
 
-  /** The part that has this place. */
+  /** Returns the index of the part that contains the given stream position. */
   private find(place: number): number {
     let [low, high] = [0, this.parts.length];
     while (low < high) {

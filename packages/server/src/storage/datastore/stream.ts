@@ -1,6 +1,6 @@
 /**
- * Streams in a datastore. They are cut where their content says so: after an insertion, the chunks behind it are the same as
- * before. The cuts are those of this program; readers accept any.
+ * Writes and reads datastore streams using content-defined chunking, so that the chunks after an insertion
+ * stay the same. The chunk boundaries are specific to Ryokan, but readers accept any boundaries.
  */
 import { createHash } from 'node:crypto';
 import { addChunk, addZeros, type ChunkSink, type StoredBackup } from './datastore.ts';
@@ -8,26 +8,33 @@ import { DynamicIndex } from './index-file.ts';
 import type { StoredStream } from './stored-stream.ts';
 
 const mib = 1024 ** 2;
-/** Bytes of a chunk: at least, most, and the bits of the hash that have to be zero for a cut: 1 MiB on average. */
+/**
+ * Minimum and maximum chunk size in bytes. A chunk ends where the hash bits in `mask` are all zero, which
+ * happens every 1 MiB on average.
+ */
 const shortest = mib / 4;
 const longest = 4 * mib;
 const mask = 0xfffff << 12;
 
-/** A random number for each value of a byte, always the same ones. */
+/** Gear hash table, with a fixed pseudorandom number for each byte value. */
 const gear = new Int32Array(
   Array.from({ length: 256 }, (_, byte) =>
     createHash('sha256').update(`ryokan chunks ${byte}`).digest().readInt32LE(0),
   ),
 );
 
-/** Finds the ends of chunks in a stream that comes in pieces. */
+/** Finds chunk boundaries in a stream that arrives incrementally. */
 export class Chunker {
   private length = 0;
   private hash = 0;
 
-  /** Where in `data` the present chunk ends; undefined when it goes on behind it. Call it again with the rest. */
+  /**
+   * Returns the offset in `data` at which the current chunk ends, or undefined if the chunk continues past
+   * `data`. After a boundary, call again with the remaining data.
+   */
   cut(data: Buffer): number | undefined {
-    // The hash only knows the last 32 bytes, so that what is far in front of the first possible cut can be left out.
+    // The hash depends only on the last 32 bytes, so skip ahead to 32 bytes before the earliest possible
+    // boundary.
     let place = Math.max(0, Math.min(data.length, shortest - 32 - this.length));
     let { hash } = this;
     const end = Math.min(data.length, longest - this.length);
@@ -41,7 +48,7 @@ export class Chunker {
     return undefined;
   }
 
-  /** A chunk ends here, whatever its content. */
+  /** Forces a chunk boundary at the current position. */
   restart(): void {
     this.length = 0;
     this.hash = 0;
@@ -53,10 +60,10 @@ export class Chunker {
   }
 }
 
-/** Stores what is written to it. */
+/** Splits a stream into chunks and stores them. */
 export class StreamWriter {
   readonly index = new DynamicIndex();
-  /** Bytes that came in; bytes that were new (packed). */
+  /** Number of input bytes and, below, the number of bytes newly stored after compression. */
   taken = 0;
   stored = 0;
   private readonly chunker = new Chunker();
@@ -64,7 +71,7 @@ export class StreamWriter {
 
   constructor(private readonly sink: ChunkSink) {}
 
-  /** Keeps the bytes, which may not be overwritten. */
+  /** Appends data. The buffer is retained without copying, so the caller must not modify it. */
   async write(bytes: Buffer): Promise<void> {
     this.taken += bytes.length;
     let rest = bytes;
@@ -76,7 +83,7 @@ export class StreamWriter {
     if (rest.length > 0) this.parts.push(rest);
   }
 
-  /** Long holes of sparse files cost neither time nor space. */
+  /** Appends zeros. Long holes in sparse files reuse one zero chunk, so they take almost no time or space. */
   async zeros(length: number): Promise<void> {
     if (length < 2 * longest) return this.write(Buffer.alloc(length));
     await this.finish();
@@ -91,7 +98,10 @@ export class StreamWriter {
     if (left > 0) await this.write(Buffer.alloc(left));
   }
 
-  /** The same bytes as in an earlier stream of this datastore: whole chunks are named again, without being read. */
+  /**
+   * Appends a range of an earlier stream in the same datastore. Whole chunks are referenced without being
+   * read.
+   */
   async copy(source: StoredStream, offset: number, length: number): Promise<void> {
     for (const piece of source.chunksIn(offset, length)) {
       if (piece.isWhole) {
@@ -107,7 +117,7 @@ export class StreamWriter {
     }
   }
 
-  /** Stores the last chunk. */
+  /** Stores any buffered data as a chunk. */
   async finish(): Promise<void> {
     if (this.parts.length > 0) await this.flush();
   }
@@ -121,7 +131,7 @@ export class StreamWriter {
   }
 }
 
-/** The stream again, piece by piece. */
+/** Yields the content of a stream chunk by chunk. */
 export async function* readStream(backup: StoredBackup, index: DynamicIndex): AsyncGenerator<Buffer> {
   for (const { digest } of index) yield await backup.chunk(digest.toString('hex'));
 }

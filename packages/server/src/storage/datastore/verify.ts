@@ -10,7 +10,7 @@ import { digestsIn } from './index-file.ts';
 const atOnce = 4;
 
 export interface VerifyOptions {
-  /** Of the task, for the record. */
+  /** UPID of the verification task, recorded with the result. */
   readonly upid: string;
   readonly signal: AbortSignal;
   readonly onProgress: (fraction: number) => void;

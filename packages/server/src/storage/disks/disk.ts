@@ -1,6 +1,12 @@
-/** The disks of a node, from what lsblk(8) reports: pure. Who uses a disk decides what may be done to it. */
+/**
+ * Pure functions that build a node's disk list from lsblk(8) output. The usage of a disk determines which
+ * operations are allowed on it.
+ */
 
-/** A device of `lsblk --json --bytes`; partitions and what stands on them are its children. */
+/**
+ * A device as reported by `lsblk --json --bytes`. Its children are its partitions and any devices stacked on
+ * it.
+ */
 export interface BlockDevice {
   readonly path: string;
   readonly type: string;
@@ -19,11 +25,13 @@ export interface BlockDevice {
   readonly children?: readonly BlockDevice[];
 }
 
-/** The columns that a BlockDevice is made of. */
+/** lsblk columns needed for a `BlockDevice`. */
 export const deviceColumns =
   'PATH,TYPE,SIZE,MODEL,SERIAL,VENDOR,WWN,ROTA,TRAN,PTTYPE,PARTTYPE,FSTYPE,LABEL,MOUNTPOINTS';
 
-/** What lies on disks: volume groups and Ceph OSDs by physical volume, and the ZFS pools that are imported. */
+/**
+ * Known users of disks. Holds the volume groups and Ceph OSDs by physical volume, and the imported ZFS pools.
+ */
 export interface DiskOwners {
   readonly volumeGroups: ReadonlyMap<string, string>;
   readonly osds: ReadonlyMap<string, readonly number[]>;
@@ -36,28 +44,31 @@ export interface Disk {
   readonly size: number;
   readonly gpt: boolean;
   readonly mounted: boolean;
-  /** In the words of the public API: `LVM`, `ZFS`, `mounted`, `partitions`, a file system. Absent for an empty disk. */
+  /**
+   * Usage as named in the public API: `LVM`, `ZFS`, `mounted`, `partitions` or a file system type. Absent for
+   * an empty disk.
+   */
   readonly used?: string;
-  /** Mount points, volume groups and pools on it. */
+  /** Mount points, volume groups and pools that use the disk. */
   readonly usage: readonly string[];
-  /** Ids of the Ceph OSDs on it. */
+  /** IDs of the Ceph OSDs on the disk. */
   readonly osds: readonly number[];
   readonly model?: string;
   readonly serial?: string;
   readonly vendor?: string;
   readonly wwn?: string;
-  /** Path of a partition's disk. */
+  /** For a partition, the path of its disk. */
   readonly parent?: string;
 }
 
-/** Something works with it now: it is neither wiped nor given to anybody else. */
+/** Returns true if the disk is in use and therefore must not be wiped or reassigned. */
 export const isBusy = (disk: Disk): boolean => disk.usage.length > 0;
 
-/** Loop devices, RAM disks and volumes of guests are no disks of the node. */
+/** Returns true for physical disks. Excludes loop devices, RAM disks and guest volumes. */
 const isDisk = ({ path, type, size }: BlockDevice): boolean =>
   type === 'disk' && size > 0 && /^\/dev\/(?:[hsv]d|xvd|nvme|mmcblk)/.test(path);
 
-/** Disks with their partitions behind them. */
+/** Returns the disks, each followed by its partitions. */
 export function disksOf(devices: readonly BlockDevice[], owners: DiskOwners): Disk[] {
   return devices.filter(isDisk).flatMap((device) => {
     const parts = (device.children ?? []).filter(({ type }) => type === 'part');
@@ -90,7 +101,10 @@ function kindOf({ path, tran, rota }: BlockDevice): Disk['kind'] {
   return rota ? 'hdd' : 'ssd';
 }
 
-/** A file system can be seen in many places; those of running programs below /run tell nobody what it is for. */
+/**
+ * Returns the mount points of a device. Mounts under /run belong to running programs and do not show what the
+ * device is for, so they are omitted if there are others.
+ */
 function mountsOf(device: BlockDevice): string[] {
   const all = (device.mountpoints ?? []).filter((one) => one !== null);
   const lasting = all.filter((one) => !one.startsWith('/run/'));
@@ -106,7 +120,7 @@ const members: Readonly<Record<string, string>> = {
   swap: 'swap',
 };
 
-/** GUIDs of partitions that machines start from. */
+/** Partition type GUIDs of boot partitions. */
 const partitionTypes: Readonly<Record<string, string>> = {
   'c12a7328-f81f-11d2-ba4b-00a0c93ec93b': 'EFI',
   '21686148-6449-6e6f-744e-656564454649': 'BIOS boot',
@@ -131,14 +145,15 @@ const osdsOn = ({ path, children = [] }: BlockDevice, owners: DiskOwners): numbe
   ...children.flatMap((child) => osdsOn(child, owners)),
 ];
 
-/** Users of the device, or of anything on it. */
+/** Returns the users of the device and of all devices stacked on it. */
 function usersOf(device: BlockDevice, owners: DiskOwners): string[] {
   const { path, fstype, label, children = [] } = device;
   const own = mountsOf(device);
   const group = owners.volumeGroups.get(path);
   if (group !== undefined) own.push(`volume group ${group}`);
   if (fstype === 'zfs_member' && label && owners.pools.has(label)) own.push(`ZFS pool ${label}`);
-  // An open LUKS container, a RAID, a multipath device: whatever is no partition is at work.
+  // A child that is not a partition or logical volume, such as an open LUKS container, RAID array or
+  // multipath device, counts as a user.
   const stacked = children.filter(({ type }) => type !== 'part' && type !== 'lvm').map((child) => child.path);
   return [...own, ...stacked, ...children.flatMap((child) => usersOf(child, owners))];
 }

@@ -1,4 +1,4 @@
-/** Volume groups on disks of a SAN: the option `base` of storages of type `lvm`. */
+/** Volume groups on SAN LUNs, for the `base` option of `lvm` storages. */
 import { realpath } from 'node:fs/promises';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -8,7 +8,10 @@ import type { StorageManager } from '../manager.ts';
 import { lvmReport } from '../tools/lvm.ts';
 import { createVolumeGroup } from './prepare.ts';
 
-/** Makes the group when the disk is empty. Rejects when something else is on it. */
+/**
+ * Ensures that the volume group exists on the LUN, creating it if the LUN is empty. Rejects if the LUN holds
+ * anything else.
+ */
 export async function demandGroupOn(
   manager: Pick<StorageManager, 'config' | 'info' | 'path'>,
   base: string,

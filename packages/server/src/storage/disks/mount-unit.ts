@@ -1,4 +1,4 @@
-/** Units of systemd that mount the file systems of storages: `mnt-pve-<name>.mount`, as Proxmox VE writes them. */
+/** systemd mount units for storage file systems, named `mnt-pve-<name>.mount` as in Proxmox VE. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -6,14 +6,14 @@ export const unitFolder = '/etc/systemd/system';
 
 export interface MountUnit {
   readonly unitfile: string;
-  /** Where it is mounted. */
+  /** Mount point. */
   readonly path: string;
   readonly device: string;
   readonly type: string;
   readonly options: string;
 }
 
-/** A path as the name of a unit (systemd.unit(5)): what is neither letter nor digit is escaped. */
+/** Converts a mount point to a unit name, escaping special characters as described in systemd.unit(5). */
 export const mountUnitName = (path: string): string =>
   `${path
     .replace(/^\//, '')

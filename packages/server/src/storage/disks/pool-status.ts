@@ -1,4 +1,4 @@
-/** `zpool status` as a tree. */
+/** Parses the output of `zpool status` into a tree. */
 export interface PoolDevice {
   readonly name: string;
   readonly state?: string;
@@ -62,7 +62,10 @@ export function readPoolStatus(text: string): PoolStatus {
   };
 }
 
-/** `	    sda     ONLINE       0     0     0  (resilvering)`; sections such as `logs` have a name only. */
+/**
+ * Parses a device line such as `sda ONLINE 0 0 0 (resilvering)`. Section lines such as `logs` have only a
+ * name.
+ */
 function deviceIn(line: string): Node | undefined {
   const [, blanks = '', name, state, read, write, cksum, more = ''] =
     /^\t( *)(\S+)(?:\s+([A-Z]+))?(?:\s+(\d\S*)\s+(\d\S*)\s+(\d\S*))?\s*(.*)$/.exec(line) ?? [];

@@ -1,4 +1,7 @@
-/** Turns empty disks into what storages use. Every step but the last refuses a disk that anything is on. */
+/**
+ * Prepares empty disks for use by storages, and removes those setups again. Operations that create something
+ * refuse a disk that is not empty.
+ */
 import { existsSync } from 'node:fs';
 import { mkdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,10 +18,13 @@ import { zfs } from '../tools/zfs.ts';
 import { type MountUnit, mountUnitName, mountUnitText, readMountUnits, unitFolder } from './mount-unit.ts';
 import { lastingPath, nameOf, readDisks, requireEmpty, requireIdle } from './read.ts';
 
-/** Takes a disk back to empty that a task had begun to fill: `{ device }`. */
+/** Undo step that wipes a disk that a task had started to set up. Its arguments are `{ device }`. */
 const clearUndo = 'disk.clear';
 const mib = 1024 ** 2;
-/** Signatures of RAID controllers and boot loaders lie in here. */
+/**
+ * Number of bytes to zero at the start of a disk, where RAID controllers and boot loaders store their
+ * signatures.
+ */
 const wipedStart = 200 * mib;
 
 export function diskUndos(table: UndoTable): void {
@@ -46,7 +52,7 @@ export async function wipe(device: string, task: Pick<TaskContext, 'log'>): Prom
   task.log(msg('disk.wiped')`wiped ${device} (${nameOf(disk)})`);
 }
 
-/** Only what the task itself has made: the disk was empty before. */
+/** Removes everything from the disk. It was empty before the task, so only what the task created is lost. */
 async function clear(device: string): Promise<void> {
   const rows = await lvmReport('pvs', ['pv_name', 'vg_name']);
   const group = rows.find((row) => row.pv_name === device)?.vg_name;
@@ -68,13 +74,17 @@ export async function createVolumeGroup(
   task.log(msg('disk.groupCreated')`created volume group '${name}' on ${device} (${nameOf(disk)})`);
 }
 
-/** A pool over the whole group. LVM keeps a copy's worth of metadata free for repairs. */
+/**
+ * Creates a thin pool that fills a new volume group. LVM reserves space for a spare copy of the metadata,
+ * used for repairs.
+ */
 export async function createThinPool(device: string, name: string, task: TaskContext): Promise<void> {
   await createVolumeGroup(device, name, task);
   const [row] = await lvmReport('vgs', ['vg_free', 'vg_extent_size'], name);
   const free = Number(row?.vg_free);
   const extent = Number(row?.vg_extent_size);
-  // Metadata full is worse than data full: one percent is room for chunks of 64 KiB and many snapshots.
+  // Running out of metadata space is worse than running out of data space. One percent is enough for 64 KiB
+  // chunks and many snapshots.
   const metadata = Math.min(Math.max(roundUp(free / 100, extent), roundUp(4 * mib, extent)), 16 * 1024 * mib);
   const size = Math.floor((free - 2 * metadata) / extent) * extent;
   const options = ['--type', 'thin-pool', '--size', `${size}b`, '--poolmetadatasize', `${metadata}b`];
@@ -109,7 +119,7 @@ export async function createPool(request: PoolRequest, task: TaskContext): Promi
   task.log(msg('disk.zpoolCreated')`created ZFS pool '${name}' on ${devices.join(', ')}`);
 }
 
-/** Fewest disks of each level. */
+/** Minimum number of disks for each RAID level. */
 const fewest: Readonly<Record<string, number>> = {
   single: 1,
   mirror: 2,
@@ -122,7 +132,9 @@ const fewest: Readonly<Record<string, number>> = {
   draid3: 4,
 };
 
-/** The arguments behind the pool's name: `mirror /dev/sda /dev/sdb mirror /dev/sdc /dev/sdd`. */
+/**
+ * Returns the vdev arguments for `zpool create`, such as `mirror /dev/sda /dev/sdb mirror /dev/sdc /dev/sdd`.
+ */
 export function poolLayout({ raidlevel, devices, draid }: PoolRequest): string[] {
   const least = fewest[raidlevel] ?? 1;
   const count = devices.length;
@@ -183,7 +195,7 @@ const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 const isMounted = async (path: string): Promise<boolean> =>
   (await readMounts()).some(({ point }) => point === path);
 
-/** One over the whole disk; returns its path. */
+/** Creates a partition that spans the whole disk and returns its path. */
 async function addPartition(device: string): Promise<string> {
   await runTool('sgdisk', ['--new=1:0:0', '--typecode=1:8300', device]);
   await settle();
@@ -192,12 +204,12 @@ async function addPartition(device: string): Promise<string> {
   throw new RyokanError('failed', msg('disk.noPartition')`The new partition of ${device} did not appear.`);
 }
 
-/** udev makes the nodes of partitions, and reads what is on them. */
+/** Waits for udev to create the device nodes of new partitions and probe their content. */
 async function settle(): Promise<void> {
   await run('udevadm', ['settle', '--timeout=10']).catch(() => {});
 }
 
-/** Returns the disks that it was on. */
+/** Unmounts a directory storage and removes its mount unit. Returns the disks that backed it. */
 export async function removeDirectory(name: string, task: TaskContext): Promise<string[]> {
   const path = join('/mnt/pve', name);
   const unit = (await readMountUnits()).find((one) => one.path === path);

@@ -1,4 +1,4 @@
-/** Asks the node for its disks. */
+/** Reads the list of disks on this node. */
 import { readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -15,10 +15,13 @@ export async function readDisks(): Promise<Disk[]> {
   return disksOf(blockdevices, owners);
 }
 
-/** A node without LVM or ZFS has neither. */
+/**
+ * Reads the volume groups, OSDs and ZFS pools. If LVM or ZFS is not installed, the corresponding list is
+ * empty.
+ */
 async function readOwners(): Promise<DiskOwners> {
   const [volumes, pools] = await Promise.all([
-    // A line for each logical volume on it.
+    // With `lv_tags`, the report has one row per logical volume on each physical volume.
     lvmReport('pvs', ['pv_name', 'vg_name', 'lv_tags']).catch(() => []),
     zfsRows('zpool', ['name']).catch(() => []),
   ]);
@@ -30,7 +33,10 @@ async function readOwners(): Promise<DiskOwners> {
   };
 }
 
-/** Ceph marks the volumes of its OSDs: `ceph.osd_id=3,ceph.type=block`. */
+/**
+ * Returns the OSD IDs on each physical volume, based on the LVM tags that Ceph sets, such as
+ * `ceph.osd_id=3,ceph.type=block`.
+ */
 export function osdsIn(
   volumes: readonly Readonly<Record<'pv_name' | 'lv_tags', string>>[],
 ): Map<string, number[]> {
@@ -42,10 +48,13 @@ export function osdsIn(
   return osds;
 }
 
-/** Links of udev with model and serial number; others have a number alone. */
+/** Matches udev links that contain the model and serial number, as opposed to just a numeric ID. */
 const speaking = /^(?:ata|nvme|scsi|usb|virtio)-(?!eui\.|nvme\.)/;
 
-/** The name under which a disk is found wherever it is plugged in: `/dev/sda` may be another one after the next boot. */
+/**
+ * Returns a stable by-id path for a disk, or `path` if there is none. A name like `/dev/sda` may refer to a
+ * different disk after a reboot.
+ */
 export async function lastingPath(path: string, folder = '/dev/disk/by-id'): Promise<string> {
   const links = (await readdir(folder).catch(() => [])).filter((name) => speaking.test(name)).sort();
   for (const name of links)
@@ -53,7 +62,10 @@ export async function lastingPath(path: string, folder = '/dev/disk/by-id'): Pro
   return path;
 }
 
-/** The disk or partition at `path`. Rejects when there is none, or with 'state' when something uses it. */
+/**
+ * Returns the disk or partition at `path`. Rejects with 'not-found' if it does not exist, and with 'state' if
+ * it is in use.
+ */
 export async function requireIdle(path: string): Promise<Disk> {
   const disk = (await readDisks()).find((one) => one.path === path);
   if (!disk) throw new RyokanError('not-found', msg('disk.missing')`The node has no disk '${path}'.`);
@@ -66,7 +78,7 @@ export async function requireIdle(path: string): Promise<Disk> {
   return disk;
 }
 
-/** The same, and nothing has ever been on it, or it was wiped. */
+/** Like `requireIdleDisk`, but also requires the disk to be blank or wiped. */
 export async function requireEmpty(path: string): Promise<Disk> {
   const disk = await requireIdle(path);
   if (disk.used === undefined) return disk;
@@ -76,6 +88,6 @@ export async function requireEmpty(path: string): Promise<Disk> {
   );
 }
 
-/** How people tell disks apart: `Samsung SSD 870, S5Y1NJ0R`. */
+/** Returns a label by which users can identify a disk, such as `Samsung SSD 870, S5Y1NJ0R`. */
 export const nameOf = ({ model, serial, kind }: Disk): string =>
   [model ?? kind, serial].filter(Boolean).join(', ');

@@ -1,4 +1,4 @@
-/** SMART values of disks, from `smartctl --json`. */
+/** Reads the SMART data of disks with `smartctl --json`. */
 import { runTool } from '../../host/process/tools.ts';
 
 interface AtaAttribute {
@@ -25,11 +25,14 @@ export interface SmartState {
   /** Remaining lifetime of an SSD in percent. */
   readonly wearout?: number;
   readonly attributes?: readonly AtaAttribute[];
-  /** Values of disks that have no ATA attributes, a line each. */
+  /** Health data for disks without ATA attributes, one value per line. */
   readonly text?: string;
 }
 
-/** Its exit code says what is wrong with the disk, not with the command. */
+/**
+ * Accept every smartctl exit code, because it reports problems with the disk rather than a failure of the
+ * command.
+ */
 const anyCode = Array.from({ length: 256 }, (_, code) => code);
 
 export async function readSmart(path: string): Promise<SmartState> {
@@ -38,7 +41,7 @@ export async function readSmart(path: string): Promise<SmartState> {
   return smartState(JSON.parse(stdout) as SmartReport);
 }
 
-/** Names of the attribute whose normalized value counts down from 100 as flash cells wear. */
+/** Names of the attributes whose normalized value counts down from 100 as the flash cells wear out. */
 const wearAttributes =
   /^(Wear_Leveling_Count|Media_Wearout_Indicator|Percent_Lifetime_Remain|SSD_Life_Left|Remaining_Lifetime_Perc)$/;
 

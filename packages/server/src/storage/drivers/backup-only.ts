@@ -1,4 +1,7 @@
-/** Storages that hold backups and nothing else, somewhere outside of the cluster: `pbs` on a backup server, `s3` in a bucket. */
+/**
+ * Drivers for remote storages that hold only backups: `pbs` for a Proxmox Backup Server and `s3` for an S3
+ * bucket.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -25,11 +28,14 @@ import { KeptStatus } from './status-cache.ts';
 
 const prefix = 'backup/';
 
-/** What such a place offers beside backups themselves. */
+/** A datastore that also supports the status and management operations needed by a storage driver. */
 export interface RemoteDatastore extends Datastore {
-  /** Rejects when it cannot be used. Services without a limit have no numbers. */
+  /**
+   * Returns the space usage, or rejects if the datastore is unavailable. Services without a size limit report
+   * no usage figures.
+   */
   status(): Promise<{ readonly total: number; readonly used: number; readonly avail: number }>;
-  /** Oldest first. */
+  /** Lists the backups, oldest first. */
   list(vmid?: number): Promise<SnapshotInfo[]>;
   remove(name: string): Promise<void>;
   setNotes(name: string, notes: string): Promise<void>;

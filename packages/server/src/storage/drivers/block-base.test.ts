@@ -43,7 +43,7 @@ it('makes many volumes at once with one attempt each', async () => {
   const made = await Promise.all(Array.from({ length: 32 }, () => driver.allocate(request)));
   expect(new Set(made).size).toBe(32);
   expect(attempts).toBe(32);
-  // A name that was asked for is not tried for again.
+  // If an explicitly requested name is taken, the allocation fails instead of retrying.
   await expect(driver.allocate({ ...request, name: 'vm-100-disk-3' })).rejects.toMatchObject({
     code: 'exists',
   });

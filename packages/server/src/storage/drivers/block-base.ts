@@ -1,6 +1,6 @@
 /**
- * Storages whose images are block devices with flat names (`vm-100-disk-0`): volume groups, ZFS pools, Ceph pools. What is
- * the same for all of them stands here; a FlatBackend runs the commands of its kind.
+ * Common driver for storages whose images are block devices with flat names such as `vm-100-disk-0`: LVM
+ * volume groups, ZFS pools and Ceph pools. A `FlatBackend` runs the backend-specific commands.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImageName, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -29,10 +29,13 @@ import type { ByteSink, SentState, StreamFormat } from '../streams/format.ts';
 import { withVolumeRules } from '../volumes.ts';
 import { noSnapshot, snapshotExists } from './dir/dir-snapshots.ts';
 
-/** An image as its backend lists it; `file` is the last part of its name, and that of its base stands in `base`. */
+/**
+ * An image as listed by its backend. `file` is the last component of its name, and `base` is the same for its
+ * base image.
+ */
 export interface FlatVolume {
   readonly file: string;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
   readonly used: number;
   readonly ctime?: number;
@@ -41,39 +44,45 @@ export interface FlatVolume {
 
 type DeviceFormat = 'raw' | 'subvol' | 'qcow2' | 'luks';
 
-/** Names are last parts (`vm-100-disk-0`) and have been checked. `false` says that the new name is taken. */
+/**
+ * Backend-specific operations. Names are already validated and have no base prefix, such as `vm-100-disk-0`.
+ * Methods that return a boolean return false if the new name is taken.
+ */
 export interface FlatBackend {
   readonly capabilities: Omit<StorageCapabilities, 'content' | 'flatNames' | 'attributes'>;
-  /** Absent where images have none. */
+  /** Absent if the backend does not support snapshots. */
   readonly snapshots?: FlatSnapshots;
   readonly streams?: FlatStreams;
-  /** With capabilities.liveSnapshot `layers`. */
+  /** Present if `capabilities.liveSnapshot` is `layers`. */
   readonly layers?: LayeredSnapshots;
-  /** Rejects with 'state' when the backend is not there. */
+  /** Rejects with 'state' if the backend is unavailable. */
   activate(): Promise<void>;
   deactivate?(): Promise<void>;
   status(): Promise<StorageStatus>;
-  /** All images, by one program. */
+  /** Lists all images with a single command. */
   list(): Promise<FlatVolume[]>;
   create(file: string, size: number, format: DeviceFormat): Promise<boolean>;
-  /** With its snapshots. */
+  /** Removes an image and its snapshots. */
   remove(file: string): Promise<void>;
-  /** See StorageDriver. */
+  /** See `StorageDriver.resize`. */
   resize(file: string, size: number, isOpen: boolean): Promise<void>;
   rename(file: string, to: string): Promise<boolean>;
   prepare?(file: string): Promise<void>;
-  /** See StorageDriver. */
+  /** See `StorageDriver.seize`. */
   seize?(file: string): Promise<void>;
-  /** With capabilities.localPath. */
+  /** Present if `capabilities.localPath` is true. */
   path?(file: string): string;
   source(file: string): QemuBlockSource;
 }
 
-/** See BackendStreams. */
+/** Backend side of `BackendStreams`. */
 export interface FlatStreams {
   readonly format: StreamFormat;
   send(file: string, state: SentState, sink: ByteSink, signal: AbortSignal): Promise<void>;
-  /** `base`: the image is there and gets what has changed since. */
+  /**
+   * Receives a stream. If `base` is set, the image already exists and the stream holds the changes since that
+   * snapshot.
+   */
   receive(
     file: string,
     base: string | undefined,
@@ -83,15 +92,15 @@ export interface FlatStreams {
 }
 
 export interface FlatSnapshots {
-  /** Oldest first. */
+  /** Returns the snapshot names, oldest first. */
   list(file: string): Promise<string[]>;
   create(file: string, snapshot: string): Promise<void>;
   delete(file: string, snapshot: string): Promise<void>;
   rollback(file: string, snapshot: string): Promise<void>;
   source(file: string, snapshot: string): Promise<QemuBlockSource>;
-  /** Called when an image has become a base. */
+  /** Called after an image has been converted to a base image. */
   sealBase?(file: string): Promise<void>;
-  /** A new image that begins as `base`, or as a snapshot of any image. */
+  /** Creates the image `to` as a clone of a base image, or of a snapshot of any image. */
   clone(base: string, snapshot: string | undefined, to: string): Promise<boolean>;
 }
 
@@ -107,7 +116,7 @@ class FlatDriver implements StorageDriver {
   readonly seize?: (name: string) => Promise<void>;
   readonly streams?: BackendStreams;
   readonly layers?: LayeredSnapshots;
-  /** Ends when the image that was asked for last has its name. */
+  /** Tail of the naming queue. Resolves when the most recently requested image has its name. */
   private turn: Promise<void> | undefined;
 
   constructor(
@@ -264,7 +273,8 @@ class FlatDriver implements StorageDriver {
         }
         const kind = request.format as DeviceFormat;
         const free = name ?? (await this.freeName(vmid, kind));
-        // A stream can be read only once: when the name is taken meanwhile, the caller has to send it again.
+        // The stream can be read only once. If the name was taken in the meantime, the caller must send the
+        // stream again.
         if (!(await receive(free, undefined, input, signal))) throw taken(free);
         onPlaced?.(free);
         return free;
@@ -272,12 +282,15 @@ class FlatDriver implements StorageDriver {
     };
   }
 
-  /** One after the other: side by side all would try for the same number, and only one gets it. */
+  /**
+   * Serializes name assignment. Concurrent calls would all compete for the same disk number, and only one
+   * would get it.
+   */
   private async place(...wish: Parameters<FlatDriver['placeNow']>): Promise<string> {
     const before = this.turn;
     const work = before
       ? before.then(() => {
-          // What was seen before the wait is old.
+          // Data cached before the wait is stale.
           forgetLooks();
           return this.placeNow(...wish);
         })
@@ -294,7 +307,10 @@ class FlatDriver implements StorageDriver {
     }
   }
 
-  /** Makes an image under the wanted name, or under the next free number, again while others are faster. */
+  /**
+   * Creates an image with the requested name or the next free disk number. Retries if another process takes
+   * that number first.
+   */
   private async placeNow(
     vmid: number,
     format: DeviceFormat,
@@ -330,7 +346,8 @@ class FlatDriver implements StorageDriver {
   }
 
   private get snapshots(): FlatSnapshots {
-    // The rules of volumes.ts let nobody come here where the capabilities have none.
+    // Unreachable in practice, because volumes.ts rejects snapshot calls if the capabilities do not include
+    // snapshots.
     if (!this.backend.snapshots) throw new Error(`storages of type ${this.type} have no snapshots`);
     return this.backend.snapshots;
   }
@@ -345,7 +362,10 @@ class FlatDriver implements StorageDriver {
   }
 }
 
-/** To the backend an encrypted disk is a raw one. */
+/**
+ * Adds `luks` to every capability that includes `raw`, since the backend treats an encrypted disk as a raw
+ * disk.
+ */
 function withEncrypted(capabilities: FlatBackend['capabilities']): FlatBackend['capabilities'] {
   const extended = (formats: readonly VolumeFormat[]): VolumeFormat[] =>
     formats.includes('raw') ? [...formats, 'luks'] : [...formats];
@@ -360,7 +380,7 @@ function withEncrypted(capabilities: FlatBackend['capabilities']): FlatBackend['
   };
 }
 
-/** Undefined for what is no image of a guest. */
+/** Converts a backend volume to a `VolumeInfo`. Returns undefined if it is not a guest image. */
 function describe({ file, size, used, ctime, base }: FlatVolume): VolumeInfo | undefined {
   const image = tryParseVolumeName(file);
   if (image?.kind !== 'image' || image.folder) return undefined;
@@ -385,7 +405,10 @@ const noFiles = (content: string): RyokanError =>
     msg('storage.noFileContent')`Files cannot be stored as content type '${content}'.`,
   );
 
-/** Whether a command that makes something found the name free: its error output says so. */
+/**
+ * Awaits a command that creates something. Returns false if its stderr says that the name is taken, and true
+ * on success.
+ */
 export async function unlessTaken(command: Promise<unknown>, taken = /already exists/i): Promise<boolean> {
   try {
     await command;

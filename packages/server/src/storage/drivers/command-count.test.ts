@@ -1,4 +1,7 @@
-/** How many programs a volume costs: as many as a person needs, who looks first and then acts. */
+/**
+ * Checks how many external commands the volume operations run. Each should need only one query and one
+ * change.
+ */
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +14,7 @@ import { createZfsDriver } from './zfspool.ts';
 const GiB = 1024 ** 3;
 let folder: string;
 
-/** Stands for a program: says what it is told to say, and writes down that it was called. */
+/** Installs a fake executable that records its invocation and prints `output`. */
 async function program(name: string, output = ''): Promise<void> {
   const path = join(folder, name);
   await writeFile(join(folder, `${name}.out`), output);
@@ -75,7 +78,7 @@ it('changes a shared volume group under a lock of the whole cluster', async () =
     expect.stringMatching(/^lvm-san: lvextend/),
     expect.stringMatching(/^lvm-san: lvrename.*, lvchange/),
   ]);
-  // Nothing was changed outside.
+  // No modifying command ran outside the lock.
   expect((await readFile(join(folder, 'calls'), 'utf8')).replaceAll(/^lvs.*\n/gm, '')).toBe('');
 });
 

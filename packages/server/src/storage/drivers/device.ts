@@ -1,14 +1,14 @@
-/** Block devices that volumes show as on this node. */
+/** Helpers for the block devices that represent volumes on this node. */
 import { chown, realpath, stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
 
-/** udev makes the links of a new device a moment after the device. */
+/** How long to wait for a device, in ms. udev creates its symlinks shortly after the device itself. */
 const patience = 10_000;
 
-/** Waits for the device and gives it to the guests' user, who opens it without any right of its own. */
+/** Waits for the device to appear and makes the unprivileged guest user its owner. */
 export async function openToGuests(path: string): Promise<void> {
   const begin = Date.now();
   while (!(await isThere(path))) {

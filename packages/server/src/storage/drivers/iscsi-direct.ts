@@ -1,6 +1,6 @@
 /**
- * Storage type `iscsidirect`: disks (LUNs) of an iSCSI target that QEMU reaches by itself. The node's kernel needs no driver, and
- * nothing on the node sees the disks.
+ * Driver for the `iscsidirect` storage type, in which QEMU connects directly to the LUNs of an iSCSI target.
+ * The host needs no kernel driver and does not see the disks.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,7 +16,7 @@ export const createIscsiDirectDriver = (config: StorageConfig): StorageDriver =>
   createLunDriver(config, new DirectTarget(config));
 
 const answerWithin = 10_000;
-/** How long (ms) the sizes of the disks count: each has to be asked for by itself. */
+/** How long LUN sizes are cached, in ms. Each size requires a separate query. */
 const sizesHold = 60_000;
 const nodeName = '/etc/iscsi/initiatorname.iscsi';
 
@@ -71,7 +71,10 @@ class DirectTarget implements LunBackend {
     );
   }
 
-  /** Numbers of the disks that the target offers this node. Rejects with 'state' when the server does not answer. */
+  /**
+   * Returns the LUN numbers that the target exposes to this node. Rejects with 'state' if the server does not
+   * respond.
+   */
   private async numbers(): Promise<number[]> {
     const initiator = initiatorName();
     const name = initiator === undefined ? [] : [`--initiator-name=${initiator}`];
@@ -100,7 +103,10 @@ class DirectTarget implements LunBackend {
   }
 }
 
-/** Disks of one target in the output of `iscsi-ls --show-luns`; undefined when the target is not in it. */
+/**
+ * Parses the disk LUNs of one target from the output of `iscsi-ls --show-luns`. Returns undefined if the
+ * target is not listed.
+ */
 export function lunsOf(output: string, target: string): number[] | undefined {
   let luns: number[] | undefined;
   let isMeant = false;
@@ -115,6 +121,6 @@ export function lunsOf(output: string, target: string): number[] | undefined {
   return luns;
 }
 
-/** By which targets know the node, when it has such a name. */
+/** Returns the iSCSI initiator name of this node, if one is configured. */
 const initiatorName = (): string | undefined =>
   /^InitiatorName=(\S+)/m.exec(readTextIfPresent(nodeName) ?? '')?.[1];

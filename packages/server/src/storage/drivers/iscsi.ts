@@ -1,6 +1,6 @@
 /**
- * Storage type `iscsi`: logs the node in to a target, whose disks (LUNs) then appear on it. A guest can have one as its disk;
- * a volume group on one is a storage of type `lvm`.
+ * Driver for the `iscsi` storage type. It logs the node in to a target, whose LUNs then appear as local block
+ * devices. A guest can use a LUN as a disk, or a LUN can hold the volume group of an `lvm` storage.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -14,13 +14,13 @@ export const createIscsiDriver = (config: StorageConfig): StorageDriver =>
   createLunDriver(config, new IscsiTarget(config));
 
 const answerWithin = 30_000;
-/** What iscsiadm(8) ends with when there is no session, or none to this record. */
+/** Exit code of iscsiadm(8) when there are no sessions, or none for the given record. */
 const noSession = 21;
 const sessions = '/sys/class/iscsi_session';
 const stableNames = '/dev/disk/by-id';
 const sectorSize = 512;
 
-/** An address with its port, as iSCSI clients want it. */
+/** Appends the default iSCSI port to a portal address that has no port. */
 export const withPort = (portal: string): string => (/:\d+$/.test(portal) ? portal : `${portal}:3260`);
 
 class IscsiTarget implements LunBackend {
@@ -38,7 +38,7 @@ class IscsiTarget implements LunBackend {
     try {
       await this.node('--login');
     } catch (error) {
-      // Another process was faster.
+      // Ignore the error if another process logged in concurrently.
       if (!(error instanceof ExecError) || !(await this.isLoggedIn())) throw error;
     }
     await run('udevadm', ['settle', '--timeout=10']).catch(() => {});
@@ -48,7 +48,7 @@ class IscsiTarget implements LunBackend {
     if (await this.isLoggedIn()) await this.node('--logout');
   }
 
-  /** Read from the kernel: no server is asked. */
+  /** Lists the LUNs from sysfs, without contacting the server. */
   async list(): Promise<Lun[]> {
     const names = await namesOfDisks();
     const found = new Map<string, Lun>();
@@ -59,7 +59,7 @@ class IscsiTarget implements LunBackend {
         const name = names.get(disk.device);
         if (name === undefined) continue;
         const size = Number(await text(join('/sys/class/block', disk.device, 'size'))) * sectorSize;
-        // A disk that several paths lead to has one name.
+        // Key by stable name, so that a multipath disk is listed only once.
         found.set(name, { name: `${disk.address}.${name}`, size });
       }
     }
@@ -94,13 +94,15 @@ const entries = (folder: string): Promise<string[]> => readdir(folder).catch(() 
 const text = async (path: string): Promise<string> => (await readFile(path, 'utf8').catch(() => '')).trim();
 
 interface ScsiDisk {
-  /** Channel, id and number of the LUN: `0.0.1`. */
+  /** SCSI channel, target ID and LUN, such as `0.0.1`. */
   readonly address: string;
-  /** `sdb`. */
+  /** Kernel device name, such as `sdb`. */
   readonly device: string;
 }
 
-/** `target3:0:0/3:0:0:1/block/sdb` below the device of a session. */
+/**
+ * Finds the disks under a session's sysfs device directory, at paths such as `target3:0:0/3:0:0:1/block/sdb`.
+ */
 async function disksBelow(folder: string): Promise<ScsiDisk[]> {
   const disks: ScsiDisk[] = [];
   for (const target of (await entries(folder)).filter((name) => name.startsWith('target'))) {
@@ -113,7 +115,7 @@ async function disksBelow(folder: string): Promise<ScsiDisk[]> {
   return disks;
 }
 
-/** Names that stay the same on every node and after every boot, by the name that the kernel gives a disk today. */
+/** Maps kernel device names to by-id names, which are the same on every node and across reboots. */
 async function namesOfDisks(): Promise<Map<string, string>> {
   const names = new Map<string, string>();
   for (const name of (await entries(stableNames)).sort()) {

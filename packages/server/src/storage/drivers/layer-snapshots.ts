@@ -1,9 +1,10 @@
 /**
- * Snapshots as layers of a chain (storage option `snapshot-as-volume-chain`): each is an image of its own, and the current state rests
- * on the newest of its line. A snapshot puts the current image aside under another name and lays an empty one on top; going back
- * lays an empty image on the snapshot. Several layers may rest on one, so that snapshots form a tree.
+ * Implements snapshots as a backing chain (storage option `snapshot-as-volume-chain`). Each snapshot is a
+ * separate image, and the current state is an overlay on the latest snapshot of its branch. Taking a snapshot
+ * renames the current image and adds an empty overlay. Rolling back creates an empty overlay on the snapshot.
+ * Several layers can share a backing layer, so snapshots form a tree.
  *
- * What is the same for all backends stands here; a LayerStore names, moves and makes the images.
+ * This module holds the backend-independent logic. A `LayerStore` names, renames and creates the images.
  */
 import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -13,39 +14,39 @@ import type { ImageSource, LayeredSnapshots, LiveLayers, QemuBlockSource } from 
 import { commitImage, rebaseImage } from '../images/qemu-img.ts';
 import { type DirSnapshots, noSnapshot, type SnapshotImage, snapshotExists } from './dir/dir-snapshots.ts';
 
-/** One image of a disk: its current state, or a snapshot of it. */
+/** One image in a disk's backing chain, either the current state or a snapshot. */
 export interface Layer {
   readonly path: string;
-  /** Undefined for the current state. */
+  /** Snapshot name, or undefined for the current state. */
   readonly snapshot?: string;
-  /** Bytes of the disk. */
+  /** Virtual disk size in bytes. */
   readonly size: number;
-  /** What it rests on, as its header says it. */
+  /** Backing file name from the image header. */
   readonly backing?: string;
-  /** When it was made: layers of one depth are listed in this order. */
+  /** Creation time, used to order layers of the same depth. */
   readonly born: number;
 }
 
-/** Called when the current state has another path, before its old one means something else. */
+/** Called when the current state has a new path, before its old path is reused for another image. */
 export type Moved = (path: string) => Promise<void>;
 
 export interface LayerStore {
-  /** The current state and all snapshots of an image. Rejects with 'failed' when one is damaged. */
+  /** Returns the current state and all snapshots of an image. Rejects with 'failed' if a layer is corrupt. */
   layers(image: SnapshotImage): Promise<Layer[]>;
   layerPath(image: SnapshotImage, snapshot: string): string;
   source(path: string): QemuBlockSource;
-  /** Puts the current state aside as `snapshot`, and an empty layer on it in its place. */
+  /** Renames the current state to `snapshot` and creates an empty overlay in its place. */
   cover(image: SnapshotImage, current: Layer, snapshot: string, moved: Moved): Promise<void>;
-  /** The opposite, as far as `cover` has come. Nobody uses the empty layer. */
+  /** Undoes a complete or partial `cover`. The overlay must not be in use. */
   uncover(image: SnapshotImage, snapshot: string, moved: Moved): Promise<void>;
-  /** Makes the current state an empty layer on `layer`, in one step. */
+  /** Atomically replaces the current state with an empty overlay on `layer`. */
   layOn(image: SnapshotImage, layer: Layer): Promise<void>;
-  /** Sees to it that `lower` can take what `upper` holds. */
+  /** Ensures that `lower` is large enough to hold the data of `upper`. */
   makeRoom(lower: Layer, upper: Layer): Promise<void>;
-  /** `lower` takes the name of `upper`, which goes. */
+  /** Renames `lower` to the name of `upper` and removes `upper`. */
   replace(lower: Layer, upper: Layer): Promise<void>;
   drop(layer: Layer): Promise<void>;
-  /** Paths of all that belongs to an image and goes with it, found by their names alone. */
+  /** Returns the paths of the files that must be removed with an image. Finds them by name only. */
   companions(image: SnapshotImage): Promise<string[]>;
 }
 
@@ -86,7 +87,7 @@ export class LayerSnapshots implements DirSnapshots {
     return this.store.companions(image);
   }
 
-  /** The same for a guest that runs. `image` finds it by its name. */
+  /** Returns the snapshot operations for a running guest. `image` resolves a volume name. */
   live(image: (name: string) => Promise<SnapshotImage>): LayeredSnapshots {
     const { store } = this;
     const follow = (live: Pick<LiveLayers, 'moved'>) => (path: string) => live.moved(0, store.source(path));
@@ -123,7 +124,8 @@ export class LayerSnapshots implements DirSnapshots {
     const chain = chainOf(image, layers);
     const [only] = children;
     if (only && children.length === 1 && !below) {
-      // The lowest layer is the largest as a rule: the small one above moves into it, not the other way round.
+      // The bottom layer is usually the largest, so commit the small upper layer into it instead of copying
+      // its data up.
       await this.mergeDown(only, doomed, live ? chain.indexOf(only) : -1, live);
       return;
     }
@@ -135,7 +137,10 @@ export class LayerSnapshots implements DirSnapshots {
     await this.store.drop(doomed);
   }
 
-  /** `upper` and the layer below it become one, under the name of `upper`. Negative depth: nobody has them open. */
+  /**
+   * Merges `upper` into `lower` and gives the result the name of `upper`. A negative `depth` means that QEMU
+   * does not have the layers open.
+   */
   private async mergeDown(upper: Layer, lower: Layer, depth: number, live?: LiveLayers): Promise<void> {
     const { store } = this;
     await store.makeRoom(lower, upper);
@@ -149,7 +154,7 @@ export class LayerSnapshots implements DirSnapshots {
   }
 }
 
-/** From the current state down to the first layer that rests on no other of this image. */
+/** Returns the backing chain from the current state down to the lowest layer that belongs to this image. */
 function chainOf(image: SnapshotImage, layers: readonly Layer[]): Layer[] {
   const chain: Layer[] = [];
   let next = layers.find((layer) => layer.path === image.path);
@@ -161,7 +166,7 @@ function chainOf(image: SnapshotImage, layers: readonly Layer[]): Layer[] {
   return chain;
 }
 
-/** How many layers of the image are below this one. */
+/** Returns the length of the backing chain that starts at `layer`, counting only layers of this image. */
 function depthOf(layer: Layer, layers: readonly Layer[]): number {
   const seen = new Set<Layer>();
   let next: Layer | undefined = layer;
@@ -173,7 +178,10 @@ function depthOf(layer: Layer, layers: readonly Layer[]): number {
   return seen.size;
 }
 
-/** What a layer rests on: another layer, or the base of a linked clone, whose name tells its format. */
+/**
+ * Returns the backing file of a layer, which is another layer or the base of a linked clone. The format is
+ * inferred from the file name.
+ */
 function backingOf(layer: Layer): { file: string; format: ImageFormat } | undefined {
   if (layer.backing === undefined) return undefined;
   const format = /\.(raw|vmdk)$/.exec(layer.backing)?.[1] as ImageFormat | undefined;

@@ -1,6 +1,6 @@
 /**
- * Storages whose volumes are disks that a server offers. They are used as they are: administrators of the server make, grow and
- * remove them. What is the same for all such storages stands here.
+ * Common driver for storages whose volumes are LUNs exported by a server. The LUNs are used as they are. Only
+ * the server's administrator can create, resize or remove them.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -18,9 +18,9 @@ import type {
 import { withVolumeRules } from '../volumes.ts';
 
 export interface Lun {
-  /** The volume's name. */
+  /** Volume name. */
   readonly name: string;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
 }
 
@@ -29,7 +29,7 @@ export interface LunBackend {
   deactivate(): Promise<void>;
   list(): Promise<Lun[]>;
   source(name: string): QemuBlockSource;
-  /** Absent where QEMU reaches the disks by itself. */
+  /** Absent if QEMU connects to the LUNs directly. */
   path?(name: string): string;
   prepare?(name: string): Promise<void>;
 }
@@ -75,7 +75,7 @@ class LunDriver implements StorageDriver {
     return this.backend.deactivate();
   }
 
-  /** All of it is in use: nothing new can be made. */
+  /** Reports all space as used, since no volumes can be allocated. */
   async status(): Promise<StorageStatus> {
     const total = (await this.backend.list()).reduce((sum, { size }) => sum + size, 0);
     return { total, used: total, available: 0, active: true };

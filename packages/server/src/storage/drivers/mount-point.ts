@@ -1,4 +1,4 @@
-/** Storages whose folder means nothing until something is mounted there. */
+/** Checks for storages whose directory is usable only while a file system is mounted on it. */
 import { realpath } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -9,7 +9,10 @@ export async function isMountPoint(path: string): Promise<boolean> {
   return real !== undefined && (await readMounts()).some(({ point }) => point === real);
 }
 
-/** `mount` is the property is_mountpoint: a path, or `yes` for the storage's own. Throws 'state' when nothing is there. */
+/**
+ * Throws 'state' if the required file system is not mounted. `mount` is the `is_mountpoint` property, which
+ * is either a path or `yes` for the storage's own path.
+ */
 export async function demandMounted(storage: string, root: string, mount: string | undefined): Promise<void> {
   if (mount === undefined || /^(no|0|off|false)$/i.test(mount)) return;
   const path = mount.startsWith('/') ? mount : root;

@@ -1,6 +1,6 @@
 /**
- * Storage type `rbd`: images in a Ceph pool. QEMU reaches them by librbd; with `krbd` the kernel shows them as devices, which
- * containers need.
+ * Driver for the `rbd` storage type, which stores images in a Ceph pool. QEMU accesses them through librbd.
+ * With `krbd`, the kernel maps them as block devices, which containers require.
  */
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -25,10 +25,10 @@ export const createRbdDriver = (config: StorageConfig, host: DriverHost): Storag
   createFlatDriver(config, new CephPool(config, host));
 
 const baseSnapshot = '__base__';
-/** A cluster whose monitors are gone never answers: rbd would wait for them. */
+/** Timeout for Ceph commands, in ms. Without it, rbd waits forever if the monitors are down. */
 const answerWithin = 20_000;
 
-/** A row of `rbd ls --long`: an image, or one of its snapshots. */
+/** A row of `rbd ls --long`, describing either an image or a snapshot. */
 interface ImageRow {
   readonly image: string;
   readonly size: number;
@@ -140,7 +140,7 @@ class CephPool implements FlatBackend {
     await openToGuests(this.devicePath(file));
   }
 
-  /** Without the kernel, whose one client serves all guests of a node. */
+  /** Fencing is unavailable with krbd, because a single kernel client serves all guests on a node. */
   get seize(): ((file: string) => Promise<void>) | undefined {
     return this.inKernel ? undefined : (file) => this.shutOut(file);
   }
@@ -168,7 +168,7 @@ class CephPool implements FlatBackend {
     };
   }
 
-  /** Every snapshot that Ceph has of the image, oldest first. */
+  /** Returns all Ceph snapshots of the image, oldest first. */
   async allSnapshots(file: string): Promise<string[]> {
     const text = await this.rbd(['snap', 'ls', '--format', 'json', this.nameOf(file)]);
     return (JSON.parse(text) as { id: number; name: string }[])
@@ -193,7 +193,7 @@ class CephPool implements FlatBackend {
     return JSON.parse(await this.rbd(['ls', '--long', '--format', 'json', this.poolName])) as ImageRow[];
   }
 
-  /** Bytes that each image has written, with its snapshots. */
+  /** Returns the bytes used by each image, including its snapshots. */
   private async usage(): Promise<Map<string, number>> {
     const text = await this.rbd(['du', '--format', 'json', this.poolName]).catch(() => '{"images":[]}');
     const used = new Map<string, number>();
@@ -215,7 +215,10 @@ class CephPool implements FlatBackend {
     return join(this.folder, 'ceph.conf');
   }
 
-  /** For rbd and the guests' QEMU, which log in by themselves: the monitors and the key, closed to all others. */
+  /**
+   * Writes the monitor addresses and keyring with which rbd and QEMU connect to Ceph. Only root and the guest
+   * user can read the files.
+   */
   private async writeConfiguration(): Promise<void> {
     const { monhost } = this.properties;
     const keyring = this.keyring ?? readTextIfPresent(`/etc/ceph/ceph.client.${this.user}.keyring`);

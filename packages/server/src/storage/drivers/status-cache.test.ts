@@ -24,7 +24,7 @@ test('a server that does not answer holds nobody up, and is noticed when it is b
   expect(asked).toBe(1);
   isBack = true;
   await sleep(60);
-  // It is asked again, and nobody waits for that.
+  // The cached failure is returned while the status is refreshed in the background.
   expect(await look()).toEqual({ text: 'gone', isQuick: true });
   expect(await look()).toEqual({ text: 'there', isQuick: true });
   expect(asked).toBe(2);

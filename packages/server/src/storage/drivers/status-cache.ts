@@ -1,16 +1,16 @@
 /**
- * The state of a storage that a server elsewhere has to tell. Pages ask for it again and again, and lists of several storages wait
- * for all of them: a server that does not answer may not hold them up.
+ * Caches the status of a remote storage. The web UI polls the status often, and storage lists wait for every
+ * storage, so an unresponsive server must not block callers.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
-/** Milliseconds. */
+/** Cache durations and timeout, in ms. */
 export interface StatusTimes {
-  /** For which an answer counts, and for which it counts that there was none. */
+  /** How long a successful response and, below, a failure stay cached. */
   readonly holds: number;
   readonly failureHolds: number;
-  /** How long somebody who only looks waits for an answer. */
+  /** How long `get` waits for a response. */
   readonly patience: number;
 }
 
@@ -25,7 +25,10 @@ export class KeptStatus<T> {
     private readonly times = usualTimes,
   ) {}
 
-  /** Rejects at once while a server is known not to answer; it is asked again meanwhile. */
+  /**
+   * Returns the cached status, refreshing it if it has expired. If the last query failed, rejects immediately
+   * and refreshes in the background.
+   */
   async look(): Promise<T> {
     const { last } = this;
     if (last && last.until > performance.now()) return last.result;
@@ -41,7 +44,7 @@ export class KeptStatus<T> {
     return Promise.race([answer, late]).finally(() => clearTimeout(timer));
   }
 
-  /** Waits for a new answer; all who do so wait for the same one. */
+  /** Queries the server and waits for the response. Concurrent callers share one query. */
   now(): Promise<T> {
     if (this.asking) return this.asking;
     const result = this.ask();

@@ -1,4 +1,4 @@
-/** What `zfs` is told; the whole conformance suite runs in test/lab. */
+/** Checks the arguments passed to a fake `zfs` command. The full conformance suite runs in test/lab. */
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ const gib = 1024 ** 3;
 let folder: string;
 let driver: StorageDriver;
 
-/** The first `destroy` finds the volume in use. */
+/** Returns a fake `zfs` script whose first `destroy` fails with "dataset is busy". */
 const program = (home: string) => `#!/bin/sh
 echo "$*" >> ${home}/calls
 case "$1 $5" in

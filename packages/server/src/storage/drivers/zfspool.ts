@@ -1,6 +1,6 @@
 /**
- * Storage type `zfspool`: disks of virtual machines are ZFS volumes, those of containers file systems with a quota. Names
- * and the snapshot `__base__` of templates are those of Proxmox VE.
+ * Driver for the `zfspool` storage type. VM disks are zvols, and container disks are file systems with a
+ * quota. Names and the `__base__` snapshot of templates match Proxmox VE.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -25,24 +25,30 @@ export const createZfsDriver = (config: StorageConfig): StorageDriver =>
 
 const mib = 1024 * 1024;
 const baseSnapshot = '__base__';
-/** Remembers the quota of a file system in its snapshot: a rollback leaves properties as they are. */
+/**
+ * User property that stores a file system's quota on each snapshot, because a rollback does not restore
+ * properties.
+ */
 const quotaProperty = 'ryokan:refquota';
 
 const isFileSystem = (file: string): boolean => /^(sub|base)vol-/.test(file);
 
-/** Whole MiB, which every block size divides. */
+/** Rounds a size up to whole MiB, which is a multiple of every block size. */
 const volumeSize = (size: number): number => Math.ceil(size / mib) * mib;
 
-/** What a container's files need; clones do not get it from their base. */
+/** Returns the dataset options for a container file system. Clones do not inherit them from their base. */
 const treeOptions = (size: number): string[] => [
   ...['-o', 'acltype=posixacl', '-o', 'xattr=sa'],
   ...['-o', `refquota=${quota(size)}`],
 ];
 
-/** Of a dataset that has no quota ZFS says 0, but wants to be told `none`. */
+/** Formats a quota. ZFS reports no quota as 0, but requires `none` to set it. */
 const quota = (size: number): string => (size === 0 ? 'none' : String(size));
 
-/** How long (ms) a volume may be in use that is to go: udev looks at new devices, and QEMU closes its own a moment after it has ended. */
+/**
+ * How long to retry removing a busy volume, in ms. udev probes new devices, and QEMU's devices are closed
+ * shortly after it exits.
+ */
 const busyLimit = 5000;
 
 const isBusy = (error: unknown): boolean =>
@@ -119,7 +125,7 @@ class ZfsPool implements FlatBackend {
       });
   }
 
-  /** The pool itself and all that is right below it. */
+  /** Lists the pool dataset and its direct children. */
   private datasets() {
     const fields = ['name', 'volsize', 'refquota', 'used', 'available', 'origin', 'creation'] as const;
     return zfsRows('zfs', fields, ['-d', '1', '-t', 'volume,filesystem', this.pool]);
@@ -174,7 +180,7 @@ class ZfsPool implements FlatBackend {
     return `${this.pool}/${file}`;
   }
 
-  /** `pool/vm-100-disk-0@__base__` as the volume's own name. */
+  /** Extracts the volume name from a dataset name such as `pool/vm-100-disk-0@__base__`. */
   private fileOf(dataset: string): string {
     return dataset.slice(this.pool.length + 1).replace(/@.*$/, '');
   }
@@ -235,7 +241,10 @@ class ZfsSnapshots implements FlatSnapshots {
   }
 }
 
-/** Of a stream that asks for the current state; invisible, since it begins with `__`. */
+/**
+ * Temporary snapshot used to send the current state. It is hidden from snapshot lists because it starts with
+ * `__`.
+ */
 const sentSnapshot = '__sent__';
 
 const zfsStreams = (pool: ZfsPool): FlatStreams => ({
@@ -252,7 +261,7 @@ const zfsStreams = (pool: ZfsPool): FlatStreams => ({
     }
   },
   async receive(file, base, input, signal) {
-    // Where properties say how it is mounted, they are those of the other node.
+    // Override the mount properties in the stream, because they are those of the sending node.
     const own = isFileSystem(file) ? ['-x', 'mountpoint', '-o', 'canmount=on'] : [];
     const args = ['receive', ...(base === undefined ? own : ['-F']), pool.nameOf(file)];
     const made = await unlessTaken(runTool('zfs', args, { inputFrom: input, signal }), /exists/i);

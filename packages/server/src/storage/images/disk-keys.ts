@@ -1,6 +1,7 @@
 /**
- * Keys of encrypted disks, one for each guest. They stand in the configuration, sealed by a key of the cluster, so that every
- * node can open a guest's disks. A key stays when its guest goes: disks may be left, or come back with a backup of the storage.
+ * Per-guest keys for encrypted disks. The keys are kept in the config store, encrypted with a cluster key, so
+ * that every node can open a guest's disks. A key is not deleted with its guest, because the disks may remain
+ * or be restored from a backup of the storage.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -20,17 +21,17 @@ export interface DiskKeyContext {
   readonly node: string;
 }
 
-/** The key of a guest as text; made when it has none. */
+/** Returns a guest's disk key in base64, generating it on first use. */
 export async function diskKey(context: DiskKeyContext, vmid: number): Promise<string> {
   const clusterKey = await stored(context, clusterKeyPath, () => randomBytes(32));
   const sealed = await stored(context, pathOf(vmid), () => seal(clusterKey, randomBytes(32), vmid));
   return unseal(clusterKey, sealed, vmid).toString('base64');
 }
 
-/** Id of the key in QEMU. */
+/** Returns the ID of the key in QEMU. */
 export const keyId = (vmid: number): string => `disk-key-${vmid}`;
 
-/** The key in a file that root alone can read, for programs that root starts. */
+/** Writes the key to a file that only root can read, for use by programs that run as root. */
 export async function keyFile(context: DiskKeyContext, vmid: number): Promise<KeyFile> {
   const folder = join(context.paths.root, 'run', 'disk-keys');
   const path = join(folder, String(vmid));
@@ -48,7 +49,10 @@ async function stored({ store, node }: DiskKeyContext, path: string, make: () =>
   return Buffer.from(store.get(path)?.text ?? '', 'base64');
 }
 
-/** AES-256-GCM: initialization vector, tag, encrypted key. The owner is part of what is checked. */
+/**
+ * Encrypts a key with AES-256-GCM and returns the IV, tag and ciphertext. The VMID is authenticated as
+ * additional data.
+ */
 function seal(clusterKey: Buffer, key: Buffer, vmid: number): Buffer {
   const iv = randomBytes(ivSize);
   const cipher = createCipheriv('aes-256-gcm', clusterKey, iv).setAAD(Buffer.from(String(vmid)));

@@ -1,22 +1,26 @@
 /**
- * Reads virtual size and backing file out of an image's own header, for lists of thousands of images where a qemu-img
- * each would take minutes. Everything in a header may be hostile: each offset and length is checked before it is used.
+ * Reads the virtual size and backing file directly from an image header, because running qemu-img on
+ * thousands of images would take minutes. Headers are untrusted, so every offset and length is validated
+ * before use.
  */
 import { open } from 'node:fs/promises';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 
 export interface ImageHeader {
-  /** Bytes. */
+  /** Virtual size in bytes. */
   readonly virtualSize: number;
-  /** As it stands in the image. */
+  /** Backing file name exactly as stored in the image. */
   readonly backingFile?: string;
 }
 
 const sector = 512;
-/** Longest backing file name, docs/interop/qcow2.txt in QEMU. */
+/** Maximum length of a backing file name. See docs/interop/qcow2.txt in QEMU. */
 const longestBackingName = 1023;
 
-/** Undefined when the file is not a readable image of this format. Not for raw, whose size is that of the file. */
+/**
+ * Reads the header of an image file. Returns undefined if the file is not a valid image of this format. Does
+ * not apply to raw images, whose size is the file size.
+ */
 export async function readImageHeader(path: string, format: ImageFormat): Promise<ImageHeader | undefined> {
   const file = await open(path, 'r');
   try {
@@ -30,10 +34,10 @@ export async function readImageHeader(path: string, format: ImageFormat): Promis
   }
 }
 
-/** Gives fewer bytes at the end of the image. */
+/** Reads a byte range of an image. Returns fewer bytes at the end of the image. */
 type Read = (offset: number, length: number) => Promise<Buffer>;
 
-/** The same of an image that is no file of this node. */
+/** Like `readImageHeader`, but uses a `read` callback for images that are not local files. */
 export async function readImageHeaderOf(read: Read, format: ImageFormat): Promise<ImageHeader | undefined> {
   const head = await read(0, sector);
   if (format === 'qcow2') return readQcow2(read, head);
@@ -41,7 +45,10 @@ export async function readImageHeaderOf(read: Read, format: ImageFormat): Promis
   return undefined;
 }
 
-/** Big-endian; fields at 8 backing offset, 16 backing length, 20 cluster bits, 24 size (docs/interop/qcow2.txt). */
+/**
+ * Parses a qcow2 header (docs/interop/qcow2.txt). The fields are big-endian, with the backing file offset at
+ * byte 8, its length at 16, the cluster bits at 20 and the size at 24.
+ */
 async function readQcow2(read: Read, head: Buffer): Promise<ImageHeader | undefined> {
   if (head.length < 72 || head.readUInt32BE(0) !== 0x514649fb) return undefined;
   const version = head.readUInt32BE(4);
@@ -52,7 +59,7 @@ async function readQcow2(read: Read, head: Buffer): Promise<ImageHeader | undefi
   const offset = head.readBigUInt64BE(8);
   const length = head.readUInt32BE(16);
   if (offset === 0n) return { virtualSize };
-  // The name stands in the first cluster.
+  // The backing file name must be within the first cluster.
   if (length === 0 || length > longestBackingName || offset + BigInt(length) > 1n << BigInt(clusterBits)) {
     return undefined;
   }
@@ -60,7 +67,10 @@ async function readQcow2(read: Read, head: Buffer): Promise<ImageHeader | undefi
   return name.length === length ? { virtualSize, backingFile: name.toString('utf8') } : undefined;
 }
 
-/** Little-endian; the capacity in sectors at 12 (VMware's Virtual Disk Format 1.1, sparse extent header). */
+/**
+ * Parses a sparse extent header (VMware Virtual Disk Format 1.1). It is little-endian, with the capacity in
+ * sectors at byte 12.
+ */
 function readSparseVmdk(head: Buffer): ImageHeader | undefined {
   if (head.length < 20 || head.toString('latin1', 0, 4) !== 'KDMV') return undefined;
   const virtualSize = safeNumber(head.readBigUInt64LE(12) * BigInt(sector));

@@ -1,9 +1,9 @@
-/** Names of new images: `vm-<vmid>-disk-<n>`, the same on every kind of storage. */
+/** Naming rules for new images. Every storage type uses `vm-<vmid>-disk-<n>`. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageStatus, VolumeFormat } from '../driver.ts';
 
-/** Smallest free disk number of a guest, given the last parts of all names in use. */
+/** Returns the lowest free disk number of a guest, given the file names that are in use. */
 export function freeDiskNumber(vmid: number, taken: Iterable<string>): number {
   const pattern = new RegExp(`^(?:vm|base|subvol|basevol)-${vmid}-disk-(\\d+)(?:\\.|$)`);
   const numbers = new Set<number>();
@@ -16,14 +16,14 @@ export function freeDiskNumber(vmid: number, taken: Iterable<string>): number {
   return number;
 }
 
-/** How names of images begin: those of subvolumes `subvol`, all others `vm`. */
+/** Returns the name prefix for an image, which is `subvol` for subvolumes and `vm` otherwise. */
 export function imagePrefix(format: VolumeFormat): 'vm' | 'subvol' {
   return format === 'subvol' ? 'subvol' : 'vm';
 }
 
 /**
- * Checks a name that a caller wants for a new image: `vm-<vmid>-<anything>`, with `extension` (`.qcow2`, or '' on
- * storages with flat names). Throws 'parameter'.
+ * Throws 'parameter' unless a requested image name has the form `vm-<vmid>-<anything>` followed by
+ * `extension`. The extension is, for example, `.qcow2`, or empty on storages with flat names.
  */
 export function demandImageName(
   name: string,
@@ -47,7 +47,10 @@ export const illegalName = (name: string, vmid: number, extension = '', prefix =
     )`illegal name '${name.slice(0, 200)}' - should be '${prefix}-${vmid}-*${extension}'`,
   );
 
-/** Sizes of images: whole KiB, so that every format holds them exactly. Throws 'parameter' for what is no size. */
+/**
+ * Rounds an image size up to whole KiB, which every format can represent exactly. Throws 'parameter' if the
+ * size is invalid.
+ */
 export function imageSize(size: number): number {
   if (!Number.isInteger(size) || size <= 0) {
     throw new RyokanError(
@@ -64,7 +67,10 @@ export function imageSize(size: number): number {
   return Math.ceil(size / 1024) * 1024;
 }
 
-/** Names of snapshots: `pve-configid` of the public API, at most 40 characters. Throws 'parameter'. */
+/**
+ * Throws 'parameter' unless the snapshot name matches the API format `pve-configid` and has at most 40
+ * characters.
+ */
 export function demandSnapshotName(snapshot: string): void {
   if (!/^[a-zA-Z][a-zA-Z0-9_-]{0,39}$/.test(snapshot)) {
     throw new RyokanError(
@@ -74,7 +80,7 @@ export function demandSnapshotName(snapshot: string): void {
   }
 }
 
-/** Bytes as people write them: `1.50 GiB`. */
+/** Formats a byte count for display, such as `1.50 GiB`. */
 export function readableSize(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
   let value = bytes;
@@ -87,8 +93,9 @@ export function readableSize(bytes: number): string {
 }
 
 /**
- * Whether a storage takes a disk of `size` bytes, of which it holds `present` already. A thin one takes more than it has room for: copies and
- * restored disks are mostly empty. A hundred times as much as it can hold is a mistake in typing.
+ * Returns true if a storage can hold a disk of `size` bytes, of which `present` bytes are already allocated.
+ * Thin storage may be overcommitted, because copied and restored disks are mostly empty. A size above 100
+ * times the capacity is assumed to be a typo.
  */
 export const takesDisk = (
   { total, available }: Pick<StorageStatus, 'total' | 'available'>,
@@ -97,7 +104,7 @@ export const takesDisk = (
   present = 0,
 ): boolean => (isThin ? size <= 100 * total : size - present <= available);
 
-/** The error for something that does not fit. */
+/** Creates the error for insufficient free space. */
 export function noSpace(what: string, storage: string, needed: number, available: number): RyokanError {
   return new RyokanError(
     'no-space',

@@ -1,11 +1,11 @@
-/** A new raw image is written without QEMU. */
+/** Tests writing a new raw image directly, without QEMU. */
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { withNewImage } from './image-server.ts';
 
-// /dev/shm has no disk that could begin to write early.
+// /dev/shm covers the case with no backing disk, where early writeback is not possible.
 test.each(['/var/tmp', '/dev/shm'])('pieces of any size and place arrive in %s', async (place) => {
   const folder = await mkdtemp(join(place, 'ryokan-image-'));
   const filename = join(folder, 'disk.raw');
@@ -16,7 +16,7 @@ test.each(['/var/tmp', '/dev/shm'])('pieces of any size and place arrive in %s',
   const whole = randomBytes(1024 ** 2);
   const pieces: [number, Buffer][] = [
     [0, whole],
-    // Not where a page begins, and the end of the disk.
+    // Include a write that is not page-aligned and one at the end of the disk.
     [1024 ** 2, randomBytes(4096)],
     [1024 ** 2 + 5000, randomBytes(4096)],
     [size - 4608, whole.subarray(0, 4608)],

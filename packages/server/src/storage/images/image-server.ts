@@ -1,4 +1,7 @@
-/** Images of the node's own storages, handed out as raw disks over NBD: one way for all formats and places that QEMU knows. */
+/**
+ * Exposes images on the node's storages as raw disks over NBD, which gives uniform access to every format and
+ * protocol that QEMU supports.
+ */
 import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -14,20 +17,20 @@ import { stagedFileUndo } from '../uploads/undos.ts';
 import { imageOptions, keyObjects } from './qemu-img.ts';
 
 export interface ServeOptions {
-  /** How people know the image, for messages. */
+  /** Display name of the image, used in messages. */
   readonly name: string;
-  /** The node's folder for sockets. */
+  /** Runtime directory of the node, in which the socket is created. */
   readonly run: string;
   readonly writable?: boolean;
-  /** Another program has it open and changes it seldom, as a TPM does with its state. */
+  /** True if another program has the image open but rarely writes to it, such as a TPM with its state. */
   readonly inUse?: boolean;
-  /** See host/process/ionice.ts. */
+  /** I/O priority. See host/process/ionice.ts. */
   readonly ionice?: number | undefined;
   readonly signal: AbortSignal;
   undo(name: string, args: Readonly<Record<string, string>>): void;
 }
 
-/** Opens an image for `work`. What is written is durable when this has resolved. */
+/** Opens an image and runs `work` on it. All writes are durable once the promise resolves. */
 export async function withImage<T>(
   image: ImageSource,
   options: ServeOptions,
@@ -40,7 +43,7 @@ export async function withImage<T>(
   const done = new AbortController();
   const access = options.writable ? ['--discard=unmap', '--cache=writeback'] : ['--read-only'];
   const opened = `${imageOptions(image)}${options.inUse ? ',force-share=on' : ''}`;
-  // Read-only by itself.
+  // `--load-snapshot` implies read-only access.
   const state = image.snapshot === undefined ? [] : [`--load-snapshot=snapshot.name=${image.snapshot}`];
   const shown = [...access, ...state, `--socket=${socket}`, '--image-opts', opened];
   const args = ['--persistent', ...keyObjects(image), ...shown];
@@ -50,7 +53,7 @@ export async function withImage<T>(
   const server = run(program, words, {
     signal: AbortSignal.any([options.signal, done.signal]),
     untilGone: true,
-    // What it does not take waits here.
+    // While qemu-nbd is paused, pending writes wait in this process.
     ...(options.writable ? { mustWait: image.mustWait } : {}),
   });
   const ended = server.then(
@@ -78,10 +81,13 @@ export async function withImage<T>(
   }
 }
 
-/** What a new image is filled through. */
+/** Interface for writing the content of a new image. */
 export type NewImage = Pick<NbdClient, 'write' | 'writeZeroes'>;
 
-/** Opens an image that nobody has used yet. `isZeroed`: it reads as zeros. A raw file is written without a program in between. */
+/**
+ * Opens a newly created image for writing. `isZeroed` indicates that it reads as zeros. A zeroed raw file is
+ * written directly, without qemu-nbd.
+ */
 export async function withNewImage<T>(
   image: ImageSource,
   isZeroed: boolean,
@@ -96,7 +102,8 @@ export async function withNewImage<T>(
     const result = await work({
       async write(offset, data) {
         await writeAll(file, offset, data);
-        // The disk works while the next data is unpacked, not only when everybody waits for it.
+        // Start writeback now, so that disk I/O overlaps with decompressing the next data instead of piling
+        // up for the final sync.
         await beginWriteBack(file, offset, data.length);
       },
       async writeZeroes() {},

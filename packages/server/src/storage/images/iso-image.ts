@@ -1,10 +1,16 @@
-/** Does a file look like an optical disc image? Only to warn: firmware decides what it can boot. */
+/**
+ * Checks whether a file looks like an optical disc image. The result is only used for a warning, since the
+ * firmware decides what it can boot.
+ */
 import { open } from 'node:fs/promises';
 
-/** Identifiers at byte 1 of the descriptors from sector 16 on: ISO 9660 (ECMA-119 8.4), UDF (ECMA-167 2/9.1). */
+/**
+ * Identifiers at byte 1 of the volume descriptors that start at sector 16, for ISO 9660 (ECMA-119 8.4) and
+ * UDF (ECMA-167 2/9.1).
+ */
 const identifiers = ['CD001', 'BEA01', 'NSR02', 'NSR03'];
 
-/** Undefined when it does, else why not. */
+/** Returns the reason why the file does not look like a disc image, or undefined if it does. */
 export async function isoProblem(path: string): Promise<string | undefined> {
   const file = await open(path, 'r');
   try {

@@ -1,6 +1,7 @@
 /**
- * Encrypted disks (image format `luks`): a LUKS header, then the disk, in a volume that the drivers treat as plain bytes. QEMU
- * and its programs encrypt and decrypt. What is here is the same for every storage: the header comes as a file.
+ * Encrypted disks (image format `luks`). A volume holds a LUKS header followed by the disk data, and drivers
+ * treat it as plain bytes. QEMU and its tools do the encryption. This module is independent of the storage
+ * type, because it builds the header in a temporary file.
  */
 import { open, rm } from 'node:fs/promises';
 import { ExecError, run } from '../../host/process/exec.ts';
@@ -9,27 +10,33 @@ import { stagingPath } from '../uploads/staging.ts';
 import { fillImage, imageOptions, keyObject, keyObjects } from './qemu-img.ts';
 
 /**
- * Bytes before the disk. QEMU needs 2 MiB; storages give space in pieces of up to 4 MiB, and with all of one the disk
- * has exactly the size that was asked for.
+ * Bytes reserved before the disk data. QEMU needs 2 MiB, but storages allocate in units of up to 4 MiB.
+ * Reserving a whole unit gives the disk exactly the requested size.
  */
 const headerSize = 4 * 1024 ** 2;
-/** Field of the header that says in sectors where the disk begins, big-endian (LUKS1 On-Disk Format, section 2). */
+/**
+ * Offset of the big-endian header field that holds the payload offset in sectors (LUKS1 On-Disk Format,
+ * section 2).
+ */
 const payloadOffset = 104;
 
-/** What a volume of this format takes for a disk of `size` bytes. */
+/** Returns the volume size needed for a disk of `size` bytes in this format. */
 export const volumeSizeFor = (format: VolumeFormat, size: number): number =>
   format === 'luks' ? size + headerSize : size;
 
-/** The disk in a volume of `size` bytes. */
+/** Returns the usable disk size in a volume of `size` bytes. */
 export const diskSizeIn = (format: VolumeFormat, size: number): number =>
   format === 'luks' ? Math.max(0, size - headerSize) : size;
 
-/** Keys are random, so that slow guessing protects nothing: QEMU shall not spend a second on it at each start. */
+/**
+ * Keys are random, so slow key derivation adds no security. Keep it short, so that QEMU does not spend a
+ * second on it at every start.
+ */
 const quickly = 'iter-time=10';
 
 /**
- * To choose how slow guessing shall be, qemu-img measures its own processor time, and gives up where the kernel has counted none yet: by
- * chance, as this is counted in ticks.
+ * Runs qemu-img and retries if its key derivation benchmark fails. The benchmark measures CPU time, which the
+ * kernel counts in ticks, and fails at random if no tick has been counted yet.
  */
 async function qemuImg(...args: readonly string[]): Promise<void> {
   for (let attempt = 1; ; attempt++) {
@@ -43,7 +50,9 @@ async function qemuImg(...args: readonly string[]): Promise<void> {
   }
 }
 
-/** Writes a header for `key` into a new volume. `folder`: of the node, for root alone. */
+/**
+ * Writes a LUKS header for `key` to a new volume. `folder` is a local directory that only root can access.
+ */
 export async function formatLuks(image: ImageSource, key: KeyFile, folder: string): Promise<void> {
   const header = stagingPath(folder);
   try {
@@ -61,10 +70,10 @@ export async function formatLuks(image: ImageSource, key: KeyFile, folder: strin
   }
 }
 
-/** Whether the disk opens by the key that `image` has. */
+/** Returns true if the key in `image` unlocks the disk. */
 export async function isOpened(image: ImageSource): Promise<boolean> {
   try {
-    // Unlike `info`, this opens it for reading.
+    // Unlike `info`, `map` opens the image for reading.
     const look = ['map', '--output=json', '--max-length=512'];
     await run('qemu-img', [...look, ...keyObjects(image), '--image-opts', imageOptions(image)]);
     return true;
@@ -74,11 +83,11 @@ export async function isOpened(image: ImageSource): Promise<boolean> {
   }
 }
 
-/** Lets another key open a disk. `image` has the present one. */
+/** Adds a key to a disk. `image` must hold a currently valid key. */
 export const addKey = (image: ImageSource, key: KeyFile): Promise<void> =>
   amend(image, key, ['state=active', `new-secret=${key.id}`, quickly]);
 
-/** Keeps a key from opening a disk that `image` opens by another one. */
+/** Removes a key from a disk. `image` must hold a different valid key. */
 export const dropKey = (image: ImageSource, key: KeyFile): Promise<void> =>
   amend(image, key, ['state=inactive', `old-secret=${key.id}`]);
 

@@ -1,4 +1,4 @@
-/** Copies by the real qemu-img. */
+/** Tests image copying with the real qemu-img. */
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ async function write(target: ImageSource, offset: number, byte: number): Promise
   await run('qemu-io', ['-f', target.format, '-c', command, pathOf(target)]);
 }
 
-/** Throws when the pattern does not read back. */
+/** Throws if the image does not contain the byte pattern at the offset. */
 async function demandBytes(target: ImageSource, offset: number, byte: number): Promise<void> {
   const command = `read -q -P ${byte} ${offset} 64k`;
   const { stdout } = await run('qemu-io', ['-r', '-f', target.format, '-c', command, pathOf(target)]);

@@ -1,4 +1,7 @@
-/** qemu-img: images made, measured, grown and snapshotted. Formats are always named, never guessed from content. */
+/**
+ * Wraps qemu-img to create, inspect, resize and snapshot images. The format is always passed explicitly and
+ * never probed from the content.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -9,19 +12,19 @@ export type Preallocation = 'off' | 'metadata' | 'falloc' | 'full';
 
 export interface ImageDetails {
   readonly format: string;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly virtualSize: number;
   readonly backingFile?: string;
-  /** qcow2: file that holds the data instead of the image itself. */
+  /** External data file of a qcow2 image. */
   readonly dataFile?: string;
-  /** vmdk: files of its extents. */
+  /** Extent files of a vmdk image. */
   readonly extents: readonly string[];
   /** Names of the internal snapshots, oldest first. */
   readonly snapshots: readonly string[];
   readonly encrypted: boolean;
 }
 
-/** Runs qemu-img and says in words what its common failures mean. */
+/** Runs qemu-img and translates its common failures into readable errors. */
 async function qemuImg(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   try {
     return await run('qemu-img', args, options);
@@ -54,21 +57,21 @@ const lastLine = (text: string): string => text.trim().split('\n').at(-1) ?? '';
 
 export interface CreateImage {
   readonly format: ImageFormat;
-  /** Bytes; absent with a backing file: its size. */
+  /** Size in bytes. Defaults to the size of the backing file. */
   readonly size?: number;
   readonly preallocation?: Preallocation;
-  /** As it shall stand in the image: relative to the image's folder. */
+  /** Backing file as recorded in the image, relative to the image's directory. */
   readonly backing?: { readonly file: string; readonly format: ImageFormat };
-  /** False: no subclusters on top of a backing file. */
+  /** Set to false to disable subclusters for an image with a backing file. */
   readonly subclusters?: boolean;
 }
 
-/** Makes an image at `path`, replacing what is there. */
+/** Creates an image at `path`, replacing any existing file. */
 export async function createImage(path: string, image: CreateImage, options?: RunOptions): Promise<void> {
   const { backing } = image;
   const args = ['create', '-q', '-f', image.format, ...creationOptions(image)];
   if (backing) args.push('-b', backing.file, '-F', backing.format);
-  // With a given size there is nothing to ask the backing image, which a running guest may have open.
+  // If the size is given, skip opening the backing image, which a running guest may have open.
   if (backing && image.size !== undefined) args.push('-u');
   args.push(path);
   if (image.size !== undefined) args.push(String(image.size));
@@ -76,8 +79,9 @@ export async function createImage(path: string, image: CreateImage, options?: Ru
 }
 
 /**
- * qcow2 as the format's defaults have it, which every reader understands. Linked clones get subclusters: a small write
- * then copies 4 KiB from the base instead of a whole cluster of 64 KiB.
+ * Returns the `-o` options for a new image. qcow2 uses the format's defaults, which every reader supports.
+ * Linked clones use subclusters, so that a small write copies 4 KiB from the base instead of a whole 64 KiB
+ * cluster.
  */
 function creationOptions({
   format,
@@ -92,14 +96,14 @@ function creationOptions({
         ? []
         : ['-o', `preallocation=${preallocation}`];
   }
-  // A raw file has no metadata that could be reserved.
+  // A raw file has no metadata to preallocate.
   if (format === 'raw' && (preallocation === 'falloc' || preallocation === 'full')) {
     return ['-o', `preallocation=${preallocation}`];
   }
   return [];
 }
 
-/** Details of an image, also of one that a guest has open. */
+/** Returns the details of an image, even if a guest has it open. */
 export async function imageDetails(
   path: string,
   format: ImageFormat,
@@ -123,7 +127,7 @@ interface InfoJson {
   };
 }
 
-/** What `qemu-img info --output=json` says. */
+/** Parses the output of `qemu-img info --output=json`. */
 export function readDetails(json: string): ImageDetails {
   const info = JSON.parse(json) as InfoJson;
   const data = info['format-specific']?.data;
@@ -142,7 +146,10 @@ export async function resizeImage(path: string, format: ImageFormat, size: numbe
   await qemuImg(['resize', '-q', '-f', format, path, String(size)]);
 }
 
-/** Internal snapshots of qcow2. Names must begin with a letter: qemu-img takes digits for the number of a snapshot. */
+/**
+ * Creates, applies or deletes an internal qcow2 snapshot. The name must start with a letter, because qemu-img
+ * interprets digits as a snapshot ID.
+ */
 export async function imageSnapshot(
   action: 'create' | 'apply' | 'delete',
   path: string,
@@ -152,13 +159,13 @@ export async function imageSnapshot(
   await qemuImg(['snapshot', '-q', flag, snapshot, path]);
 }
 
-/** Moves what a qcow2 layer holds into the image that it rests on, which grows to its size. */
+/** Commits a qcow2 overlay into its backing image, which grows to the size of the overlay. */
 export async function commitImage(path: string): Promise<void> {
-  // -d: what the layer holds stays in it as well, so that both are whole when the power fails.
+  // -d keeps the data in the overlay too, so both images stay intact if the power fails.
   await qemuImg(['commit', '-q', '-d', '-f', 'qcow2', path]);
 }
 
-/** Makes a qcow2 layer rest on another image, or on none, without changing what it shows. */
+/** Changes or removes the backing file of a qcow2 overlay without changing its visible content. */
 export async function rebaseImage(path: string, backing: CreateImage['backing']): Promise<void> {
   await qemuImg([
     ...['rebase', '-q', '-f', 'qcow2', '-b', backing?.file ?? ''],
@@ -167,7 +174,7 @@ export async function rebaseImage(path: string, backing: CreateImage['backing'])
   ]);
 }
 
-/** A local image by its path. */
+/** A local image file. */
 export interface ImageFile {
   readonly path: string;
   readonly format: ImageFormat;
@@ -175,9 +182,9 @@ export interface ImageFile {
 
 interface ConvertOptions extends Pick<RunOptions, 'mustWait'> {
   readonly signal?: AbortSignal;
-  /** 0..1 */
+  /** Reports progress from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
-  /** Bytes a second; absent for no limit. */
+  /** Limit in bytes per second. Unlimited if undefined. */
   readonly rateLimit?: number;
 }
 
@@ -186,35 +193,39 @@ export interface ConvertImage extends ConvertOptions {
   readonly to: ImageFile;
 }
 
-/** Copies an image into another, also between formats; the target is replaced. Holes stay holes. */
+/** Converts an image to a new file, replacing the target. Holes are preserved. */
 export async function convertImage({ from, to, ...options }: ConvertImage): Promise<void> {
   await convert(['-f', from.format, '-O', to.format, from.path, to.path], options);
 }
 
 export interface FillImage extends ConvertOptions {
   readonly from: ImageSource;
-  /** An image that was just made, at least as large as the source. */
+  /** A newly created image that is at least as large as the source. */
   readonly to: ImageSource;
-  /** Whether the new image reads as zeros already; otherwise they are written. */
+  /** Whether the target already reads as zeros. If not, zeros are written explicitly. */
   readonly zeroed: boolean;
   /**
-   * A guest has the source open. Only a state that does not change any more may then be read: that of a snapshot, whose
-   * clusters stay as they are while it exists.
+   * Set if a guest has the source open. Only a snapshot may be read in that case, because its clusters do not
+   * change while it exists.
    */
   readonly inUse?: boolean;
-  /** An object of QEMU that the images need, as JSON: the key of an encrypted connection. */
+  /** JSON definition of a QEMU object that the images need, such as the key for an encrypted connection. */
   readonly object?: string;
 }
 
-/** Copies an image, or the state of a snapshot, into a new one, wherever QEMU can reach them. Holes stay holes. */
+/**
+ * Copies an image or one of its snapshots into a new image, over any protocol that QEMU supports. Holes are
+ * preserved.
+ */
 export async function fillImage({ from, to, zeroed, inUse, object, ...options }: FillImage): Promise<void> {
   await convert(
     [
       ...(object === undefined ? [] : ['--object', object]),
       ...keyObjects(from, to),
-      // What a task has reported as done shall survive a power cut: the default of convert would not flush.
+      // The default cache mode of `convert` does not flush, but a copy that is reported as done must survive
+      // a power failure.
       ...['-n', '-t', 'writeback', '--image-opts', '--target-image-opts'],
-      // What was never written to an encrypted disk reads as noise.
+      // Unwritten blocks of an encrypted disk read as random data instead of zeros.
       ...(zeroed && to.format !== 'luks' ? ['--target-is-zero'] : []),
       ...(inUse ? ['-U'] : []),
       ...(from.snapshot === undefined ? [] : ['-l', `snapshot.name=${from.snapshot}`]),
@@ -237,7 +248,10 @@ async function convert(
   await qemuImg(['convert', '-p', ...limit, ...args], options);
 }
 
-/** An image as text for --image-opts: `driver=qcow2,file.driver=file,file.filename=/a,,b` (commas in values doubled). */
+/**
+ * Formats an image for --image-opts, with commas in values doubled:
+ * `driver=qcow2,file.driver=file,file.filename=/a,,b`.
+ */
 export function imageOptions({ source, format, key }: ImageSource): string {
   const text = (value: string | number | boolean) =>
     value === true ? 'on' : value === false ? 'off' : String(value).replaceAll(',', ',,');
@@ -250,17 +264,20 @@ export function imageOptions({ source, format, key }: ImageSource): string {
   return [`driver=${format}`, ...secret, ...file].join(',');
 }
 
-/** The value of `--object` that gives a program a key. */
+/** Returns the `--object` value that passes an encryption key to a QEMU tool. */
 export const keyObject = ({ id, path }: KeyFile): string =>
   JSON.stringify({ 'qom-type': 'secret', id, file: path });
 
-/** Arguments that a program needs beside the imageOptions of these images. */
+/** Returns the `--object` arguments for the keys that the `imageOptions` of these images refer to. */
 export function keyObjects(...images: readonly ImageSource[]): string[] {
   const objects = images.flatMap(({ key }) => (key ? [keyObject(key)] : []));
   return [...new Set(objects)].flatMap((object) => ['--object', object]);
 }
 
-/** Bytes of an image, wherever QEMU can reach it; also of one that a guest has open. */
+/**
+ * Returns the virtual size of an image in bytes, over any protocol that QEMU supports. Works even if a guest
+ * has the image open.
+ */
 export async function imageSizeOf(image: ImageSource, options?: RunOptions): Promise<number> {
   const args = ['info', '--output=json', '-U', ...keyObjects(image), '--image-opts', imageOptions(image)];
   return readDetails((await qemuImg(args, options)).stdout).virtualSize;

@@ -1,17 +1,18 @@
 /**
- * Disk images that people bring along. An image can name other files (a backing file, a data file, extents) and QEMU
- * would open them for the guest: with a crafted image a guest could read any disk of the node. Such images are refused.
- * The headers are read here and not by a tool, so that nothing acts on them before they are judged.
+ * Validates untrusted disk images. An image can refer to other files (a backing file, a data file or
+ * extents), which QEMU would open for the guest. A crafted image could thus read any disk on the node, so
+ * such images are rejected. The headers are parsed here instead of by a tool, so that nothing acts on them
+ * before they are validated.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
-/** Where an image stands in its file: all of it, or a member of an archive. */
+/** Location of an image within a file, either the whole file or a member of an archive. */
 export interface ByteRange {
   readonly offset: number;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
 }
 
@@ -22,7 +23,7 @@ const needsParent = msg(
   'import.parentImage',
 )`it needs a parent image. Make a full copy of it first, for example with 'qemu-img convert'`;
 
-/** By format. Formats without references to other files (raw, ova) have no check. */
+/** Checks by format. Formats that cannot refer to other files (raw, ova) need none. */
 const checks: Readonly<Record<string, Check>> = {
   qcow2: qcow2Problem,
   vmdk: vmdkProblem,
@@ -31,7 +32,9 @@ const checks: Readonly<Record<string, Check>> = {
   vhdx: vhdxProblem,
 };
 
-/** Throws RyokanError 'unsupported' when the image at `path` is not a self-contained one of `format`. */
+/**
+ * Throws RyokanError 'unsupported' unless the file at `path` is a self-contained image in the given format.
+ */
 export async function demandSelfContained(path: string, format: string, range?: ByteRange): Promise<void> {
   const check = checks[format];
   if (!check) return;
@@ -43,7 +46,7 @@ export async function demandSelfContained(path: string, format: string, range?: 
     );
 }
 
-/** Opens the image at `path`, or in a range of it, for `work`. */
+/** Opens the image at `path`, optionally limited to a byte range, and passes it to `work`. */
 export async function withImageBytes<T>(
   path: string,
   range: ByteRange | undefined,
@@ -57,7 +60,10 @@ export async function withImageBytes<T>(
   }
 }
 
-/** The format of an image whose name does not say it, by its first and last bytes; a raw disk has no mark of its own. */
+/**
+ * Detects the format of an image from its first and last bytes, for when its name does not reveal it. An
+ * image without a known signature is raw.
+ */
 export function imageFormatAt(path: string, range?: ByteRange): Promise<ImportableFormat> {
   return withImageBytes(path, range, async (image) => {
     const head = await image.read(0, 80);
@@ -95,7 +101,7 @@ export class ImageBytes {
     return this.range.size;
   }
 
-  /** Fewer bytes when the image ends before. */
+  /** Returns fewer than `length` bytes at the end of the image. */
   async read(position: number, length: number): Promise<Buffer> {
     const buffer = Buffer.alloc(Math.max(0, Math.min(length, this.range.size - position)));
     const { bytesRead } = await this.file.read(buffer, 0, buffer.length, this.range.offset + position);
@@ -103,7 +109,7 @@ export class ImageBytes {
   }
 }
 
-/** Bit of incompatible_features (at 72 in version 3): the data stands in another file. */
+/** Bit in incompatible_features (offset 72 in version 3) that indicates an external data file. */
 const externalDataBit = 1n << 2n;
 
 async function qcow2Problem(image: ImageBytes): Promise<Text | undefined> {
@@ -124,10 +130,13 @@ async function qcow2Problem(image: ImageBytes): Promise<Text | undefined> {
 }
 
 const sector = 512;
-/** Longest embedded descriptor that is looked at. */
+/** Maximum size of an embedded VMDK descriptor. */
 const longestDescriptor = 64 * 1024;
 
-/** Sparse extent header: magic, version, flags, capacity at 12, descriptor offset at 28 and size at 36, in sectors. */
+/**
+ * The sparse extent header starts with magic, version and flags. The capacity is at offset 12, the descriptor
+ * offset at 28 and the descriptor size at 36, all in sectors.
+ */
 async function vmdkProblem(image: ImageBytes): Promise<Text | undefined> {
   const head = await image.read(0, sector);
   if (head.toString('latin1', 0, 21).startsWith('# Disk DescriptorFile')) {
@@ -136,7 +145,7 @@ async function vmdkProblem(image: ImageBytes): Promise<Text | undefined> {
     )`it is only a descriptor of other files. Merge them with 'qemu-img convert' first`;
   }
   if (head.length < sector || head.toString('latin1', 0, 4) !== 'KDMV') return noHeader;
-  // QEMU reads an image of capacity 0 as a descriptor that may name any file.
+  // QEMU treats an image with capacity 0 as a descriptor, which could refer to any file.
   if (head.readBigUInt64LE(12) === 0n) return msg('import.noSize')`its size is 0`;
   const offset = head.readBigUInt64LE(28) * BigInt(sector);
   const length = Number(head.readBigUInt64LE(36) * BigInt(sector));
@@ -156,7 +165,10 @@ async function vmdkProblem(image: ImageBytes): Promise<Text | undefined> {
 
 const vdiSignature = 0xbeda107f;
 
-/** VDI: signature at 64, image type at 76; 1 grows, 2 is fixed, the others rest on a parent image. */
+/**
+ * A VDI header has its signature at offset 64 and the image type at 76. Type 1 is dynamic, type 2 is fixed,
+ * and all others depend on a parent image.
+ */
 async function vdiProblem(image: ImageBytes): Promise<Text | undefined> {
   const head = await image.read(0, 80);
   if (head.length < 80 || head.readUInt32LE(64) !== vdiSignature) return noHeader;
@@ -167,7 +179,10 @@ async function vdiProblem(image: ImageBytes): Promise<Text | undefined> {
 const vhdSignature = 'conectix';
 const vhdDifferencing = 4;
 
-/** VHD: a footer of 512 bytes at the end, with a copy at the beginning unless the disk has a fixed size; type at 60. */
+/**
+ * A VHD file ends with a 512-byte footer, which has the disk type at offset 60. Unless the disk has a fixed
+ * size, the file also starts with a copy of the footer.
+ */
 async function vhdProblem(image: ImageBytes): Promise<Text | undefined> {
   const isFooter = (part: Buffer) => part.length >= 64 && part.toString('latin1', 0, 8) === vhdSignature;
   const first = await image.read(0, sector);
@@ -177,7 +192,10 @@ async function vhdProblem(image: ImageBytes): Promise<Text | undefined> {
   return footer.readUInt32BE(60) === vhdDifferencing ? needsParent : undefined;
 }
 
-/** MS-VHDX 2.2.1. That it has no parent stands deep in its metadata; QEMU refuses those that have one. */
+/**
+ * Checks only the signature (MS-VHDX 2.2.1). A parent reference is buried in the metadata, and QEMU rejects
+ * images that have one.
+ */
 async function vhdxProblem(image: ImageBytes): Promise<Text | undefined> {
   const head = await image.read(0, 8);
   return head.toString('latin1') === 'vhdxfile' ? undefined : noHeader;

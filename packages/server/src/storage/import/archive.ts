@@ -1,4 +1,7 @@
-/** What the parser process does with an OVA: table of contents, descriptor, manifest, headers of the disks. */
+/**
+ * OVA operations that run in the parser process. They read the tar index, the descriptor, the manifest and
+ * the disk headers.
+ */
 import { open } from 'node:fs/promises';
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -8,18 +11,18 @@ import { demandSelfContained, imageFormatAt } from '../images/untrusted-image.ts
 import { compareWithManifest, manifestOf, parseManifest } from './manifest.ts';
 import { notOva, readTarIndex, type TarMember } from './tar-index.ts';
 
-/** Bytes of the longest descriptor or manifest. */
+/** Maximum size of a descriptor or manifest, in bytes. */
 const longestText = 1024 * 1024;
 
 export interface OpenedArchive {
   readonly members: readonly TarMember[];
   /** Text of the OVF descriptor. */
   readonly descriptor: string;
-  /** Text of the manifest, when there is one. */
+  /** Text of the manifest, if the archive has one. */
   readonly manifest?: string;
 }
 
-/** Reads what describes the archive. Throws 'unsupported' when it is no OVA. */
+/** Reads the index, descriptor and manifest of an archive. Throws 'unsupported' if it is not an OVA. */
 export async function openArchive(path: string): Promise<OpenedArchive> {
   const file = await open(path, 'r');
   try {
@@ -44,14 +47,14 @@ export async function openArchive(path: string): Promise<OpenedArchive> {
   }
 }
 
-/** A member, and as which format a disk without an ending has been recognised. */
+/** An archive member, with the detected format if it is a disk without a file extension. */
 export interface CheckedMember extends TarMember {
   readonly format?: ImportableFormat;
 }
 
 /**
- * Makes sure that the archive is whole and its disks need no other files. `only`: the one member to look at, which is a
- * disk; all by default.
+ * Verifies that the archive is intact and that its disks do not reference other files. `only` restricts the
+ * check to one disk member. By default, all members are checked.
  */
 export async function checkArchive(
   path: string,

@@ -1,7 +1,7 @@
 /**
- * Disk images that people bring along, in any format that QEMU reads. Only a sandboxed QEMU program takes them apart:
- * `qemu-img` to say what they are, `qemu-nbd` to hand out their bytes over a Unix socket. What runs with rights sees a
- * raw disk there, wherever the copy goes. An image inside an OVA is read where it stands.
+ * Handles untrusted disk images in any format that QEMU can read. Only sandboxed QEMU tools parse them:
+ * `qemu-img` inspects an image, and `qemu-nbd` serves its content over a Unix socket. Privileged code sees
+ * only a raw disk, regardless of the copy's destination. Images inside an OVA are read in place.
  */
 import { mkdir, rm, stat } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -18,34 +18,37 @@ import { type ByteRange, demandSelfContained } from '../images/untrusted-image.t
 import { askParser } from './parser-process.ts';
 
 export interface ForeignImage {
-  /** How the caller knows it, for messages. */
+  /** Display name of the image, used in messages. */
   readonly name: string;
   /** Path of the file on this node. */
   readonly path: string;
   readonly format: ImportableFormat;
-  /** Where it stands in an archive. */
+  /** Location of the image within an archive. */
   readonly range?: ByteRange;
 }
 
 export interface ForeignImageSize {
-  /** What the guest sees, bytes. */
+  /** Size that the guest sees, in bytes. */
   readonly virtual: number;
-  /** About what a copy without its holes takes, bytes. */
+  /** Approximate size of a sparse copy, in bytes. */
   readonly data: number;
 }
 
-/** An image's headers take a moment; one that takes longer or more was made to. */
+/**
+ * Sandbox limits for inspection. Reading headers is cheap, so an image that exceeds these limits is
+ * malicious.
+ */
 const inspection = { memory: 1024 ** 3, cpu: 60 };
-/** The whole image: block maps of large images are large. */
+/** Sandbox limits for serving a whole image. Large images have large block maps. */
 const serving = { memory: 2 * 1024 ** 3 };
 
-/** What is known of an image before anything is copied. */
+/** Result of examining an image before it is copied. */
 export interface ImageFindings extends ForeignImageSize {
-  /** It lacks data: what and where, for people. Everything else of it can be read. */
+  /** User-facing description of missing or corrupt data. The rest of the image is readable. */
   readonly damage?: Text;
 }
 
-/** Like examineImage, for an image that is going to be copied: also rejects when data of it is missing. */
+/** Like `examineImage`, but also rejects if data is missing. Use it for an image that will be copied. */
 export async function inspectImage(image: ForeignImage, signal?: AbortSignal): Promise<ForeignImageSize> {
   const { damage, ...size } = await examineImage(image, signal);
   if (damage !== undefined) throw unusable(image, damage);
@@ -53,8 +56,8 @@ export async function inspectImage(image: ForeignImage, signal?: AbortSignal): P
 }
 
 /**
- * Makes sure that this is an image of its format which needs no other file, and gives its size. Rejects with
- * 'unsupported' and what is wrong with it.
+ * Verifies that the image is valid for its format and does not reference other files, and returns its size.
+ * Rejects with 'unsupported' and the reason otherwise.
  */
 export async function examineImage(image: ForeignImage, signal?: AbortSignal): Promise<ImageFindings> {
   await demandSelfContained(image.path, image.format, image.range);
@@ -62,7 +65,8 @@ export async function examineImage(image: ForeignImage, signal?: AbortSignal): P
   const options = optionsOf(image);
   const info = await qemuImg(image, ['info', '--output=json', '--image-opts', options], signal).catch(
     (error: unknown) => {
-      // QEMU opens no VHD and VHDX that is cut off; the offsets say more than its reason does.
+      // QEMU refuses to open a truncated VHD or VHDX. The truncation offsets are more informative than its
+      // error message.
       throw damage !== undefined && error instanceof RyokanError ? unusable(image, damage, error) : error;
     },
   );
@@ -91,7 +95,10 @@ export async function examineImage(image: ForeignImage, signal?: AbortSignal): P
   return { virtual: details.virtualSize, data: Math.min(required ?? Infinity, details.virtualSize) };
 }
 
-/** Where the file ends and where it should, when it ends too early: QEMU would read zeros there. */
+/**
+ * If the file is truncated, returns a message with its actual and expected end. QEMU would silently read
+ * zeros for the missing part.
+ */
 async function truncation(image: ForeignImage, signal?: AbortSignal): Promise<Text | undefined> {
   const { path, format, range } = image;
   const question = { ask: 'missing-end', format, ...(range ? { range } : {}) } as const;
@@ -108,8 +115,8 @@ async function truncation(image: ForeignImage, signal?: AbortSignal): Promise<Te
 }
 
 /**
- * What `qemu-img check` says of a qcow2 whose tables lead to wrong data. Wrong reference counts are left alone: an image
- * whose machine was not shut down has them, and reading does not use them.
+ * Returns the `qemu-img check` error if the tables of a qcow2 image point to wrong data. Refcount errors are
+ * ignored, because they are normal after an unclean shutdown and do not affect reads.
  */
 async function qcow2Corruption(image: ForeignImage, signal?: AbortSignal): Promise<Text | undefined> {
   const args = ['check', '--output=json', '--image-opts', optionsOf(image)];
@@ -160,9 +167,9 @@ function runSandboxed(
   );
 }
 
-/** The image as QEMU's programs open it inside the sandbox. */
+/** Returns the `--image-opts` value with which QEMU tools open the image inside the sandbox. */
 function optionsOf({ format, range }: ForeignImage): string {
-  // Of a VHD QEMU would take the size that old BIOSes could address, and leave out the last sectors.
+  // By default, QEMU derives the size of a VHD from its legacy BIOS geometry, which drops the last sectors.
   const driver = format === 'vhd' ? 'driver=vpc,force_size_calc=current_size' : `driver=${format}`;
   if (!range) return `${driver},file.driver=file,file.filename=/image`;
   const place = `file.driver=raw,file.offset=${range.offset},file.size=${range.size}`;
@@ -179,7 +186,7 @@ function unusable(image: ForeignImage, problem: AnyText, cause?: unknown): Ryoka
   );
 }
 
-/** The last thing that QEMU said, without the names by which it knows the file. */
+/** Returns the last line of QEMU's error output, without the program name and the sandbox file name. */
 function reasonOf(error: ExecError): AnyText {
   const line = error.stderr.trim().split('\n').at(-1) ?? '';
   if (/contains a log that needs to be replayed/.test(line)) {
@@ -190,12 +197,12 @@ function reasonOf(error: ExecError): AnyText {
   return line.replace(/^qemu-(?:img|nbd): /, '').replace(/^Could not open '[^']*': /, '') || error.message;
 }
 
-/** Longest time (ms) that qemu-nbd takes to open an image. */
+/** Timeout for qemu-nbd to open an image, in ms. */
 const openLimit = 60_000;
 
 /**
- * Serves the image to `work` as a raw disk, until that is done. `folder` is a new one for the socket, named so that its
- * undo may remove it. Inspect the image before.
+ * Serves the image as a raw disk while `work` runs. `folder` is a new directory for the socket and must have
+ * a name that the undo step is allowed to remove. The image must be inspected first.
  */
 export async function withImageServer<T>(
   image: ForeignImage,
@@ -210,7 +217,7 @@ export async function withImageServer<T>(
     signal: AbortSignal.any([signal, done.signal]),
     write: { '/socket': folder },
   });
-  // Its end is looked at below, together with the copy's.
+  // The server's exit status is handled below, together with any error from the copy.
   const ended = server.then(
     () => undefined,
     (error: unknown) => error,
@@ -233,7 +240,10 @@ export async function withImageServer<T>(
   }
 }
 
-/** The socket's file is there a moment before anybody listens on it. */
+/**
+ * Returns true if the socket accepts connections. The socket file appears shortly before the server starts
+ * listening.
+ */
 function answers(socket: string): Promise<boolean> {
   return new Promise((resolve) => {
     const connection = connect(socket);
@@ -245,7 +255,10 @@ function answers(socket: string): Promise<boolean> {
   });
 }
 
-/** Resolves when somebody listens on `socket`; `ended` is the end of the program that is going to. */
+/**
+ * Waits until a server is listening on `socket`. Fails early if `ended`, the exit of the server process,
+ * resolves first.
+ */
 export async function untilServed(
   socket: string,
   ended: Promise<unknown>,

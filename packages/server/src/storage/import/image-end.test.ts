@@ -1,4 +1,4 @@
-/** Images as QEMU writes them, whole and cut off. */
+/** Tests truncation detection on complete and truncated images written by QEMU. */
 import { copyFile, mkdtemp, open, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ const at = (name: string) => join(folder, name);
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-image-end-'));
-  // Neither the size nor the data end at a block of any format.
+  // Choose a size and data range that are not aligned to the block size of any format.
   await run('qemu-img', ['create', '-q', '-f', 'raw', at('disk.raw'), '40961K']);
   const writes = ['write -q -P 7 0 9M', 'write -q -P 8 40960K 1K'].flatMap((command) => ['-c', command]);
   await run('qemu-io', ['-f', 'raw', ...writes, at('disk.raw')]);
@@ -48,7 +48,8 @@ describe('missingEnd', () => {
       await truncate(at('cut'), cut);
       const end = await endOf(at('cut'), format);
       expect(end, `${part} of it`).toBeGreaterThan(cut);
-      // Up to a block more than there was: the last one need not be whole.
+      // The reported end may exceed the original size by up to one block, because the last block can be
+      // partial.
       expect(end).toBeLessThanOrEqual(Math.max(size + 2 * MiB, cut + 1));
     }
   });
@@ -82,7 +83,7 @@ describe('missingEnd', () => {
   it('takes no time for tables that lead round in circles', async () => {
     await run('qemu-img', ['create', '-q', '-f', 'qcow2', at('circle.qcow2'), '1T']);
     const file = await open(at('circle.qcow2'), 'r+');
-    // A first table of 2 million entries, which all name the same place.
+    // Write an L1 table with 2 million entries that all point to the same offset.
     const table = Buffer.alloc(16 * MiB, Buffer.from('8000000000030000', 'hex'));
     await file.write(Buffer.from('00200000', 'hex'), 0, 4, 36);
     await file.write(table, 0, table.length, 3 * 65536);
@@ -93,7 +94,7 @@ describe('missingEnd', () => {
   });
 });
 
-/** With one partition: its first sector and how many it has. */
+/** Builds an MBR with one partition of `count` sectors that begins at sector `start`. */
 function bootSector(start: number, count: number): Buffer {
   const boot = Buffer.alloc(512);
   boot[450] = 0x83;

@@ -1,14 +1,19 @@
 /**
- * Where an image has to end, by its own tables. QEMU reads what lies behind the end of a file as zeros, so that the
- * first half of an image would be imported as if it were whole. Runs in the parser process: tables of a stranger's file.
+ * Detects truncated images by computing the expected file size from their own tables. QEMU reads past the end
+ * of a file as zeros, so a truncated image would otherwise be imported as if it were complete. Runs in the
+ * parser process because the tables are untrusted.
  *
- * Layouts: docs/interop/qcow2.txt of QEMU, Virtual Disk Format 1.1 of VMware, VDICore.h of VirtualBox, Virtual Hard Disk
- * Image Format Specification and MS-VHDX of Microsoft, UEFI specification 5.3 (GPT).
+ * The layouts are taken from docs/interop/qcow2.txt (QEMU), Virtual Disk Format 1.1 (VMware), VDICore.h
+ * (VirtualBox), the Virtual Hard Disk Image Format Specification and MS-VHDX (Microsoft), and UEFI
+ * specification 5.3 (GPT).
  */
 import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
 import type { ImageBytes } from '../images/untrusted-image.ts';
 
-/** Bytes that the image needs, when the file has fewer; undefined for an image that is whole, or has no such tables. */
+/**
+ * Returns the expected size in bytes if the file is shorter than that. Returns undefined if the image is
+ * complete or has no tables to check.
+ */
 export async function missingEnd(image: ImageBytes, format: ImportableFormat): Promise<number | undefined> {
   const end = await readers[format](image);
   return end > image.size ? end : undefined;
@@ -25,10 +30,10 @@ const readers: Readonly<Record<ImportableFormat, (image: ImageBytes) => Promise<
 
 const sector = 512;
 const mebibyte = 1024 ** 2;
-/** Tables are read in pieces of this size. */
+/** Number of bytes to read from a table at a time. */
 const piece = 4 * mebibyte;
 
-/** Calls `use` with the entries of a table, in pieces; stops where the file ends. */
+/** Reads a table in batches and passes each batch of entries to `use`. Stops at the end of the file. */
 async function readTable(
   image: ImageBytes,
   { offset, length }: { readonly offset: number; readonly length: number },
@@ -41,13 +46,15 @@ async function readTable(
   }
 }
 
-/** Offsets stand in bits 9 to 55 of an entry; the other bits are flags. */
+/** Extracts the offset from bits 9 to 55 of a table entry. The other bits are flags. */
 function qcow2Offset(table: Buffer, at: number): number {
   const low = table.readUInt32BE(at + 4);
   return (table.readUInt32BE(at) & 0x00ffffff) * 2 ** 32 + low - (low % sector);
 }
 
-/** The last cluster may be there in part: only a cluster that begins behind the end of the file is missing. */
+/**
+ * The last cluster may be partial, so a cluster counts as missing only if it starts past the end of the file.
+ */
 async function qcow2End(image: ImageBytes): Promise<number> {
   const head = await image.read(0, 104);
   if (head.length < 72) return 0;
@@ -80,14 +87,17 @@ async function qcow2End(image: ImageBytes): Promise<number> {
   return last;
 }
 
-/** The lowest 70 - cluster bits, in bytes; the length stands above them. */
+/**
+ * Extracts the byte offset of a compressed cluster from the lowest (70 - `clusterBits`) bits. The bits above
+ * them hold the length.
+ */
 function compressedOffset(table: Buffer, at: number, clusterBits: number): number {
   const bits = 62 - (clusterBits - 8);
   return Number(table.readBigUInt64BE(at) & ((1n << BigInt(bits)) - 1n));
 }
 
 const atTheEnd = 2n ** 64n - 1n;
-/** Footer, and the marker of the end behind it. */
+/** Size of the footer plus the end-of-stream marker that follows it. */
 const vmdkFooter = 2 * sector;
 const mostGrainTables = 2 ** 24;
 
@@ -96,7 +106,8 @@ async function vmdkEnd(image: ImageBytes): Promise<number> {
   if (head.length < sector) return sector;
   if (head.readBigUInt64LE(56) === atTheEnd) {
     head = await image.read(Math.max(0, image.size - vmdkFooter), sector);
-    // What a stream says of itself stands at its end: how much is missing, nobody knows.
+    // A stream-optimized image keeps its real header in the footer. Without the footer, the amount of missing
+    // data is unknown.
     if (head.toString('latin1', 0, 4) !== 'KDMV') return image.size + 1;
   }
   const isCompressed = (head.readUInt32LE(8) & 0x10000) !== 0;
@@ -120,7 +131,7 @@ async function vmdkEnd(image: ImageBytes): Promise<number> {
     await readTable(image, { offset: start * sector, length: perTable * 4 }, (part) => {
       for (let at = 0; at < part.length; at += 4) {
         const place = part.readUInt32LE(at);
-        // 1 marks a grain of zeros.
+        // An entry of 1 marks an all-zero grain.
         if (place > 1) needs(place, isCompressed ? 1 : grain * sector);
       }
     });
@@ -137,14 +148,17 @@ async function vdiEnd(image: ImageBytes): Promise<number> {
     number,
   ];
   if (allocated === 0) return head.readUInt32LE(344);
-  // The last block of the disk need not be written to its end.
+  // The last block of the disk may be only partly written.
   const beyond = Math.max(0, blocks * block - Number(head.readBigUInt64LE(368)));
   return head.readUInt32LE(344) + allocated * block - Math.min(beyond, block);
 }
 
 const vhdDynamic = 3;
 
-/** A fixed disk has its footer at the end only; without it nothing says that this is one. */
+/**
+ * Checks dynamic VHDs only. A fixed VHD has its footer only at the end, so it cannot be recognized once
+ * truncated.
+ */
 async function vhdEnd(image: ImageBytes): Promise<number> {
   const head = await image.read(0, sector);
   if (head.toString('latin1', 0, 8) !== 'conectix' || head.readUInt32BE(60) !== vhdDynamic) return 0;
@@ -166,11 +180,11 @@ async function vhdEnd(image: ImageBytes): Promise<number> {
 }
 
 const regionTable = 192 * 1024;
-/** GUIDs as they stand in the file: the first three groups little-endian. */
+/** GUIDs in on-disk byte order, with the first three groups little-endian. */
 const vhdxBlocks = '6677c22d23f600429d64115e9bfd4a08';
 const vhdxMetadata = '06a27c8b90479a4bb8fe575f050f886e';
 const vhdxParameters = '3767a1ca36fa434db3b633f0aa44e76b';
-/** State of a block that is there as a whole. */
+/** State of a block that is fully present in the file. */
 const fullyPresent = 6;
 
 async function vhdxEnd(image: ImageBytes): Promise<number> {
@@ -195,7 +209,10 @@ async function vhdxEnd(image: ImageBytes): Promise<number> {
   return last;
 }
 
-/** Entries of 32 bytes by the GUID that they begin with; their number stands at `count`. */
+/**
+ * Returns the 32-byte entries of a table, keyed by their leading GUID. `count` is the offset of the entry
+ * count.
+ */
 function tableEntries(table: Buffer, count: number, start: number): Map<string, Buffer> {
   const entries = new Map<string, Buffer>();
   if (table.length < start) return entries;
@@ -206,7 +223,9 @@ function tableEntries(table: Buffer, count: number, start: number): Map<string, 
   return entries;
 }
 
-/** A raw disk says where it ends by its partition table. The second copy of a GPT stands in the last sector. */
+/**
+ * Derives the size of a raw disk from its partition table. With GPT, the backup header is in the last sector.
+ */
 async function rawEnd(image: ImageBytes): Promise<number> {
   for (const size of [sector, 4096]) {
     const head = await image.read(size, 92);
@@ -220,7 +239,10 @@ async function rawEnd(image: ImageBytes): Promise<number> {
 
 const protective = 0xee;
 
-/** Of an MBR. The boot sector of a file system has the same signature, and code where partitions would stand. */
+/**
+ * Returns the end of the last MBR partition. Ignores file system boot sectors, which have the same signature
+ * but contain code in place of the partition table.
+ */
 function partitionsEnd(boot: Buffer): number {
   if (boot.length < sector || boot.readUInt16LE(510) !== 0xaa55) return 0;
   if (/^(?:.{3}NTFS|.{54}FAT1|.{82}FAT32)/s.test(boot.toString('latin1'))) return 0;

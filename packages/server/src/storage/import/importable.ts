@@ -1,4 +1,7 @@
-/** Whether a file that has just come in can be imported at all: told now, not when somebody needs the machine. */
+/**
+ * Checks that an uploaded or downloaded file can be imported, so that problems surface immediately instead of
+ * at import time.
+ */
 import { stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImportFormat, tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
@@ -7,7 +10,10 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { inspectImage } from './foreign-image.ts';
 import { askParser, inspectArchive } from './parser-process.ts';
 
-/** Throws 'unsupported' with what is wrong. `file` is the name that it will have, `path` where it stands now. */
+/**
+ * Throws 'unsupported' with the reason if the file cannot be imported. `file` is its final name, and `path`
+ * is its current location.
+ */
 export async function demandImportable(file: string, path: string, task: TaskContext): Promise<void> {
   const format = tryParseFileName('import', file)?.format as ImportFormat | undefined;
   const { signal } = task;

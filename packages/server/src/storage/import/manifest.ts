@@ -1,6 +1,7 @@
 /**
- * The manifest of an OVA: `SHA256(disk1.vmdk)= 0123…`, a line a file (OVF specification DSP0243, section 11.2). Many tools
- * leave the line to `openssl dgst`, which writes `SHA2-256(…)` since its version 3.
+ * Parses and verifies OVA manifests, which have one line per file, such as `SHA256(disk1.vmdk)= 0123…` (OVF
+ * specification DSP0243, section 11.2). Many tools generate these lines with `openssl dgst`, which writes
+ * `SHA2-256(…)` as of OpenSSL 3.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -8,7 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TarMember } from './tar-index.ts';
 
-/** SHA-512 came with OVF 2.0, SHA-1 is what older tools write. */
+/** Supported hash algorithms. SHA-512 was added in OVF 2.0, and older tools write SHA-1. */
 const algorithms = ['sha1', 'sha256', 'sha384', 'sha512'] as const;
 
 export interface ManifestEntry {
@@ -16,12 +17,15 @@ export interface ManifestEntry {
   readonly digest: string;
 }
 
-/** Digests by file name. Throws 'unsupported' for a line that is none: a damaged manifest proves nothing. */
+/**
+ * Returns the digests by file name. Throws 'unsupported' on a malformed line, because a corrupt manifest
+ * cannot verify anything.
+ */
 export function parseManifest(text: string): Map<string, ManifestEntry> {
   const entries = new Map<string, ManifestEntry>();
   for (const [index, line] of text.split(/\r?\n/).entries()) {
     if (line.trim() === '') continue;
-    // Names may have brackets themselves: `disk (1).vmdk`.
+    // File names may contain parentheses, as in `disk (1).vmdk`.
     const match = /^\s*([A-Za-z0-9-]+)\s*\((.+)\)\s*=\s*([0-9a-fA-F]+)\s*$/.exec(line);
     const algorithm = algorithmOf(match?.[1] ?? '');
     if (!match || !algorithm) {
@@ -36,7 +40,7 @@ export function parseManifest(text: string): Map<string, ManifestEntry> {
   return entries;
 }
 
-/** `SHA256`, `sha-256`, `SHA2-256`. */
+/** Normalizes an algorithm name such as `SHA256`, `sha-256` or `SHA2-256`. */
 function algorithmOf(name: string): ManifestEntry['algorithm'] | undefined {
   const plain = name
     .toLowerCase()
@@ -45,15 +49,19 @@ function algorithmOf(name: string): ManifestEntry['algorithm'] | undefined {
   return algorithms.find((one) => one === plain);
 }
 
-/** The manifest of a descriptor: its name with the ending .mf, whatever the case. */
+/**
+ * Finds the manifest for a descriptor, which has the same name with the extension .mf. The match is
+ * case-insensitive.
+ */
 export function manifestOf(members: readonly TarMember[], descriptor: string): TarMember | undefined {
   const wanted = descriptor.replace(/\.ovf$/i, '.mf').toLowerCase();
   return members.find((member) => member.name.toLowerCase() === wanted);
 }
 
 /**
- * Compares members of the archive at `path` with the manifest. Throws 'unsupported' that names the first file which is
- * not what it was, or is missing. `only`: the names of those to compare; all by default.
+ * Verifies the members of the archive at `path` against the manifest. Throws 'unsupported' naming the first
+ * file that is missing or does not match. `only` restricts the check to the given names. By default, all
+ * files are checked.
  */
 export async function compareWithManifest(
   path: string,

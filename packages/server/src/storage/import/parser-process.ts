@@ -1,6 +1,6 @@
 /**
- * Asks the parser process, which reads archives and descriptors in a sandbox (see import-parser.ts): one process a
- * question, so that nothing of one stranger's file is left for the next.
+ * Client for the parser process, which reads archives and descriptors in a sandbox (see import-parser.ts).
+ * Each request gets a new process, so that one untrusted file cannot affect the next.
  */
 import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -11,32 +11,38 @@ import { sandboxed } from '../../host/process/sandbox.ts';
 import type { ByteRange } from '../images/untrusted-image.ts';
 import type { CheckedMember } from './archive.ts';
 
-/** What can be asked: is an archive whole, where does a disk image have to end, what machine does an OVA or OVF describe. */
+/**
+ * A request to verify an archive, detect a truncated disk image, or read the VM description from an OVA or
+ * OVF.
+ */
 export type ParserQuestion =
   | { readonly ask: 'archive'; readonly only?: string }
   | { readonly ask: 'missing-end'; readonly format: ImportableFormat; readonly range?: ByteRange }
   | { readonly ask: 'ova' }
   | { readonly ask: 'ovf' };
 
-/** One line of JSON that the process writes; the last one is an answer or a problem. */
+/** One JSON line of parser output. The last line holds either `answer` or `problem`. */
 export type ParserLine =
   | { readonly progress: number }
   | { readonly answer: unknown }
   | { readonly problem: AnyText | WireText };
 
-/** Where the file stands inside the sandbox. */
+/** Path of the input file inside the sandbox. */
 export const parserInput = '/input';
 
 export interface ParserOptions {
   readonly signal?: AbortSignal;
-  /** 0..1 */
+  /** Called with the fraction completed, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
 }
 
-/** The bundle stands beside that of the daemon and the worker. */
+/** The parser bundle is next to the daemon and worker bundles. */
 const script = fileURLToPath(new URL('./import-parser.js', import.meta.url));
 
-/** The answer, whose shape is for the caller to check. Rejects with what the process found wrong with the file. */
+/**
+ * Runs the parser and returns its response, which the caller must validate. Rejects with the problem that the
+ * parser found in the file.
+ */
 export async function askParser(
   question: ParserQuestion,
   path: string,
@@ -67,13 +73,16 @@ export async function askParser(
 
 const unreadable = msg('import.parserFailed')`The file could not be read as OVA or OVF.`;
 
-/** Texts from in there may be those of the file: they only become the message of an error, and not a long one. */
+/**
+ * Converts a parser problem to an error message of limited length, because the text may come from the
+ * untrusted file.
+ */
 function problemText(problem: unknown): AnyText {
   const text = textOfWire(problem);
   return text && JSON.stringify(text).length <= 2000 ? text : String(text ?? problem).slice(0, 500);
 }
 
-/** Undefined for what is no line of ours. */
+/** Parses a line of parser output. Returns undefined if it is not a JSON object. */
 function parseLine(line: string): ParserLine | undefined {
   try {
     const value: unknown = JSON.parse(line);
@@ -83,7 +92,7 @@ function parseLine(line: string): ParserLine | undefined {
   }
 }
 
-/** Checks an OVA as a whole, or one member of it; gives its members. */
+/** Verifies a whole OVA or one of its members, and returns the member list. */
 export async function inspectArchive(
   path: string,
   size: number,
@@ -96,7 +105,10 @@ export async function inspectArchive(
   return members.map((one) => checkedMember(one as Partial<CheckedMember>, size));
 }
 
-/** The parser may have been taken over by what it read: what it says is used as a place in a file. */
+/**
+ * Validates a member reported by the parser. The input may have compromised the parser, and these values are
+ * used as file offsets.
+ */
 function checkedMember(
   { name, offset, size, format }: Partial<CheckedMember>,
   fileSize: number,

@@ -1,4 +1,4 @@
-/** Archives as tar writes them, and as nobody should. */
+/** Tests tar indexing with valid and malicious archives. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

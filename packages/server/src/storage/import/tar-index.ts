@@ -1,7 +1,7 @@
 /**
- * The table of contents of a tar archive, for OVA files: where each member's bytes stand, so that disks are read out
- * of the archive and never unpacked. ustar as POSIX.1 has it, with the long names and sizes of GNU tar and pax.
- * Everything in an archive may be hostile: what is no plain file with a plain name is refused.
+ * Builds an index of the members of an OVA tar archive, so that disks can be read in place without extracting
+ * them. Supports POSIX.1 ustar, plus the long names and large sizes of GNU tar and pax. Archives are
+ * untrusted, so anything other than a regular file with a plain name is rejected.
  */
 import type { FileHandle } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -9,20 +9,23 @@ import { isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 export interface TarMember {
-  /** A plain file name, without the one folder that everything in an archive may stand in. */
+  /** Plain file name. If all members share one top-level directory, it is stripped. */
   readonly name: string;
-  /** Where its bytes begin, and how many they are. */
+  /** Offset of the member's data in the archive and, below, its length in bytes. */
   readonly offset: number;
   readonly size: number;
 }
 
 const block = 512;
-/** An OVA has a descriptor, a manifest and some disks; more than this is no machine. */
+/** Maximum number of members. An OVA has only a descriptor, a manifest and a few disks. */
 const mostMembers = 500;
-/** Longest extra header (names and sizes of pax and GNU tar) that is read. */
+/** Maximum size of a pax or GNU tar extended header, in bytes. */
 const longestHeader = 64 * 1024;
 
-/** Reads the table. `size` is that of the file. Throws RyokanError 'unsupported' for anything that is no plain archive. */
+/**
+ * Reads the member index. `size` is the file size. Throws RyokanError 'unsupported' unless the file is a
+ * valid archive of regular files.
+ */
 export async function readTarIndex(file: FileHandle, size: number): Promise<TarMember[]> {
   const members: TarMember[] = [];
   let extra: Extra = {};
@@ -50,7 +53,7 @@ export async function readTarIndex(file: FileHandle, size: number): Promise<TarM
     const type = String.fromCharCode(header[156] ?? 0);
     if ('xgLK'.includes(type)) {
       if (length > longestHeader) throw notOva(msg('import.longHeader')`it has a header that is too long`);
-      // A global header says nothing about a single file.
+      // A global header does not describe an individual file.
       if (type !== 'g') extra = { ...extra, ...readExtra(type, await readAt(file, start, length)) };
       continue;
     }
@@ -62,7 +65,8 @@ export async function readTarIndex(file: FileHandle, size: number): Promise<TarM
     members.push({ name, offset: start, size: length });
     if (members.length > mostMembers) throw notOva(tooManyFiles);
   }
-  // Tools that stream end a tar without the two blocks of zeros; a cut file ends inside a member or a header.
+  // Streaming tools may omit the two trailing zero blocks. A truncated file, in contrast, ends inside a
+  // member or header.
   if (position !== size && size - position !== 0) throw notOva(endMissing);
   return complete(members);
 }
@@ -86,14 +90,19 @@ async function readAt(file: FileHandle, position: number, length: number): Promi
   return buffer;
 }
 
-/** Sum of all bytes of the header, those of the checksum itself taken as blanks. */
+/**
+ * Verifies the header checksum, which is the sum of all header bytes with the checksum field counted as
+ * spaces.
+ */
 function isChecksumRight(header: Buffer): boolean {
   let sum = 8 * 0x20;
   for (let at = 0; at < block; at++) if (at < 148 || at >= 156) sum += header[at] ?? 0;
   return sum === readNumber(header, 148, 8);
 }
 
-/** Octal digits; GNU tar writes large numbers in binary, with the highest bit set. */
+/**
+ * Parses an octal header field. GNU tar writes large numbers in binary instead, marked by the highest bit.
+ */
 function readNumber(header: Buffer, at: number, length: number): number {
   const field = header.subarray(at, at + length);
   let value: number;
@@ -116,7 +125,10 @@ function ustarName(header: Buffer): string {
   return prefix === '' ? name : `${prefix}/${name}`;
 }
 
-/** `L`: the next member's long name (GNU tar). `x`: records `<length> <key>=<value>\n` (pax). `K`: a long link target. */
+/**
+ * Parses an extended header. Type `L` holds the next member's long name (GNU tar), `K` holds a long link
+ * target, and `x` holds newline-terminated pax records of the form `<length> <key>=<value>`.
+ */
 function readExtra(type: string, body: Buffer): Extra {
   if (type === 'L') return { name: text(body) };
   if (type === 'K') return {};
@@ -142,10 +154,16 @@ function readExtra(type: string, body: Buffer): Extra {
   return extra;
 }
 
-/** What macOS packs beside the files: their attributes (`._disk.vmdk`), and how a window showed the folder. */
+/**
+ * Returns true for metadata files that macOS adds, such as file attributes (`._disk.vmdk`) and Finder
+ * settings (`.DS_Store`).
+ */
 const isOfMac = (name: string): boolean => /(?:^|\/)(?:\._[^/]*|\.DS_Store)$|^__MACOSX\//.test(name);
 
-/** Takes off the folder that all members stand in, when somebody has packed that instead of what is in it. */
+/**
+ * Strips the top-level directory if all members share it, which happens when a user archives a directory
+ * instead of its contents.
+ */
 function withoutFolder(members: readonly TarMember[]): TarMember[] {
   const folder = /^(?!\.)[^/]+\//.exec(members[0]?.name ?? '')?.[0];
   if (folder === undefined || !members.every(({ name }) => name.startsWith(folder))) return [...members];

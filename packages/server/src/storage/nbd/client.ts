@@ -1,6 +1,7 @@
 /**
- * Client of the NBD protocol over a Unix socket: what QEMU's programs hand out of an image, whatever its format and place.
- * Requests may be under way at the same time. https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md
+ * NBD client over a Unix socket, for accessing images that QEMU's tools export, regardless of format or
+ * location. Supports concurrent requests. See
+ * https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md
  */
 import type { Socket } from 'node:net';
 import { messageOf } from '@ryokan/api/errors.ts';
@@ -29,26 +30,29 @@ const isZero = 2;
 const isDirty = 1;
 const allocationContext = 'base:allocation';
 
-/** Larger reads are divided: for those, QEMU gets new memory from the kernel each time. */
+/** Larger reads are split, because QEMU allocates fresh memory from the kernel for each large read. */
 const readSize = 256 * 1024;
-/** More than any server sends beside data. */
+/** Maximum size of a reply other than read data. No real server comes close to it. */
 const longestMessage = 1024 ** 2;
-/** Longest range that one request can name, in whole clusters of any format. */
+/** Maximum length of the range in a single request. It is a multiple of every format's cluster size. */
 export const longestRange = 1024 ** 3;
 
-/** A part of an image that reads as zeros, or that may hold data. */
+/** A range of an image that either reads as zeros or may contain data. */
 export interface Extent {
   readonly length: number;
   readonly zero: boolean;
 }
 
 export interface NbdOptions {
-  /** A dirty bitmap that QEMU hands out along: `zero` of an extent then says that nothing has changed there. */
+  /**
+   * Name of a dirty bitmap that QEMU exports with the image. If set, an extent's `zero` means that the range
+   * is unchanged.
+   */
   readonly bitmap?: string;
 }
 
 interface Pending {
-  /** Where data goes that is read. */
+  /** Destination buffer of a read request. */
   readonly target?: Buffer;
   readonly offset: number;
   readonly extents: Extent[];
@@ -58,7 +62,7 @@ interface Pending {
 }
 
 export class NbdClient {
-  /** Bytes. */
+  /** Size of the export in bytes. */
   size = 0;
   private readonly pending = new Map<bigint, Pending>();
   private lastCookie = 0n;
@@ -71,7 +75,7 @@ export class NbdClient {
     private readonly bitmap: string | undefined,
   ) {}
 
-  /** Rejects when nobody listens, or the server has no such export. */
+  /** Rejects if the connection fails or the server has no such export. */
   static async connect(path: string, name = '', { bitmap }: NbdOptions = {}): Promise<NbdClient> {
     const { socket, chunks } = await connectInChunks(path);
     const client = new NbdClient(socket, new ByteReader(chunks), bitmap);
@@ -106,7 +110,10 @@ export class NbdClient {
     await this.request(commands.flush, 0, 0, {});
   }
 
-  /** What is in a range, as far as the server knows: the extents cover its beginning, and at least one byte. */
+  /**
+   * Returns the extents of a range. They start at `offset` and cover at least one byte, but not necessarily
+   * the whole range.
+   */
   async extents(offset: number, length: number): Promise<readonly Extent[]> {
     if (!this.tellsZeros) return [{ length, zero: false }];
     const { extents } = await this.request(commands.blockStatus, offset, length, {});
@@ -124,7 +131,7 @@ export class NbdClient {
     if (greeting.toString('latin1', 0, 16) !== magics.server + magics.option)
       throw new Error('this is no NBD server that knows options');
     const noZeroes = greeting.readUInt16BE(16) & 2;
-    // Fixed newstyle, and no padding behind the options.
+    // Client flags: fixed newstyle negotiation, with no zero padding after the options.
     this.socket.write(numbers(1 | noZeroes));
     const structured = await this.option(options.structuredReply, Buffer.alloc(0));
     if (structured) {
@@ -140,7 +147,7 @@ export class NbdClient {
       throw new Error(`the NBD server has no export '${name}'`);
   }
 
-  /** True when the server has accepted it. */
+  /** Sends an option and returns true if the server accepted it. */
   private async option(option: number, data: Buffer): Promise<boolean> {
     this.socket.write(Buffer.concat([Buffer.from(magics.option), numbers(option, data.length), data]));
     for (let contexts = 0; ; ) {
@@ -182,7 +189,7 @@ export class NbdClient {
     });
   }
 
-  /** Hands out answers until the connection ends. */
+  /** Dispatches replies to pending requests until the connection closes. */
   private async receive(): Promise<void> {
     let end = new Error('the NBD server has closed the connection');
     try {

@@ -1,6 +1,6 @@
 /**
- * Serves disks of this process over the NBD protocol on a Unix socket, read-only: what QEMU's programs read need not be a
- * file. https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md
+ * Read-only NBD server on a Unix socket. It lets QEMU's tools read disks that this process provides without a
+ * backing file. See https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md
  */
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -10,10 +10,10 @@ import { ByteReader } from '../../util/byte-reader.ts';
 import type { Extent } from './client.ts';
 
 export interface ServedDisk {
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
   read(offset: number, length: number): Promise<Buffer>;
-  /** From `offset` on, at least one, at most up to `offset + length`. */
+  /** Returns at least one extent, starting at `offset` and ending no later than `offset + length`. */
   extents(offset: number, length: number): readonly Extent[];
 }
 
@@ -26,7 +26,7 @@ const requestMagic = 0x25609513;
 const structured = 0x668e33ef;
 const chunks = { none: 0, data: 1, blockStatus: 5, error: 0x8001 } as const;
 const done = 1;
-/** Has flags, read-only, flush, several connections see the same. */
+/** NBD_FLAG_HAS_FLAGS, NBD_FLAG_READ_ONLY, NBD_FLAG_SEND_FLUSH and NBD_FLAG_CAN_MULTI_CONN. */
 const exportFlags = 1 | 2 | 4 | 256;
 const contextId = 1;
 const [hole, zero] = [1, 2];
@@ -42,7 +42,7 @@ export class NbdServer {
     private readonly path: string,
   ) {}
 
-  /** Serves each disk under its name. Who may reach the socket may read them. */
+  /** Exports each disk under its name. Any process with access to the socket can read the disks. */
   static async listen(path: string, disks: ReadonlyMap<string, ServedDisk>): Promise<NbdServer> {
     rmSync(path, { force: true });
     const server = createServer();
@@ -59,7 +59,7 @@ export class NbdServer {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject).listen(path, resolve);
     });
-    // The folder decides who comes to it.
+    // The permissions of the parent directory control access.
     chmodSync(path, 0o666);
     return own;
   }
@@ -82,7 +82,7 @@ class Connection {
   }
 
   async serve(): Promise<void> {
-    // Fixed newstyle; no padding behind the options.
+    // Handshake flags: fixed newstyle negotiation, with no zero padding after the options.
     this.socket.write(Buffer.concat([Buffer.from(`NBDMAGIC${optionMagic}`), Buffer.from([0, 3])]));
     await this.take(4);
     const disk = await this.negotiate();
@@ -97,14 +97,14 @@ class Connection {
         length: head.readUInt32BE(24),
       };
       if (request.type === commands.disconnect) return void this.socket.end();
-      // Several at the same time: the client tells them apart by their cookies.
+      // Handle requests concurrently. The client matches replies by cookie.
       this.answer(disk, request).catch((error: unknown) =>
         this.reply(chunks.error, request.cookie, errorOf(inputError, messageOf(error))),
       );
     }
   }
 
-  /** The disk that the client chooses; undefined when it goes away. */
+  /** Negotiates options and returns the disk that the client selects, or undefined if the client aborts. */
   private async negotiate(): Promise<ServedDisk | undefined> {
     for (;;) {
       const head = await this.take(16);

@@ -1,6 +1,6 @@
 /**
- * The part of NFS version 3 (RFC 1813) that looks after files: names, sizes, first bytes. What a file holds goes through QEMU's
- * own client. One connection a server, opened again when it broke.
+ * Minimal NFSv3 client (RFC 1813) for managing file names and sizes and reading image headers. Disk data goes
+ * through QEMU's own NFS client. Keeps one connection per server and reconnects if it is lost.
  */
 import { RpcConnection, type RpcProgram } from './rpc.ts';
 import { type XdrReader, XdrWriter } from './xdr.ts';
@@ -22,7 +22,7 @@ const procedures = {
   fsstat: 18,
 } as const;
 
-/** Names of the statuses that callers tell apart. */
+/** Error names for the NFS status codes that callers distinguish. */
 const codes: Readonly<Record<number, string>> = {
   1: 'EPERM',
   2: 'ENOENT',
@@ -36,7 +36,7 @@ const codes: Readonly<Record<number, string>> = {
   70: 'ESTALE',
 };
 
-/** What the server says that it cannot do; `code` as of file calls on the node itself. */
+/** Error returned by the NFS server. `code` uses the same names as local file system errors. */
 export class NfsError extends Error {
   readonly code: string;
   constructor(status: number) {
@@ -52,7 +52,7 @@ export interface NfsEntry {
   readonly name: string;
   readonly isFolder: boolean;
   readonly isFile: boolean;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size: number;
   readonly used: number;
   /** Seconds since the epoch. */
@@ -68,14 +68,14 @@ export interface NfsSpace {
 export class NfsClient {
   private session: Promise<{ readonly connection: RpcConnection; readonly root: Handle }> | undefined;
 
-  /** `patience`: milliseconds that each answer may take. */
+  /** `timeoutMs` is the timeout for each response. */
   constructor(
     private readonly server: string,
     private readonly folder: string,
     private readonly patience: number,
   ) {}
 
-  /** Paths are relative to the export: `images/100`. Rejects with NfsError. */
+  /** Lists a directory. Paths are relative to the export, such as `images/100`. Rejects with `NfsError`. */
   async list(path: string): Promise<NfsEntry[]> {
     const folder = await this.find(path);
     const entries: NfsEntry[] = [];
@@ -117,7 +117,7 @@ export class NfsClient {
     return { total: total ?? 0, free: free ?? 0, available: available ?? 0 };
   }
 
-  /** Makes a folder; no error when it is there. */
+  /** Creates a directory. Succeeds if it already exists. */
   async makeFolder(path: string, mode: number): Promise<void> {
     const { folder, name } = await this.place(path);
     const args = new XdrWriter().opaque(folder).text(name);
@@ -131,7 +131,7 @@ export class NfsClient {
     await this.call(procedures.setattr, args.u32(0));
   }
 
-  /** Gives a file a second name; rejects with EEXIST when that is taken. */
+  /** Creates a hard link. Rejects with EEXIST if the name is taken. */
   async link(path: string, to: string): Promise<void> {
     const file = await this.find(path);
     const { folder, name } = await this.place(to);
@@ -143,7 +143,7 @@ export class NfsClient {
     await this.call(procedures.remove, new XdrWriter().opaque(folder).text(name));
   }
 
-  /** Rejects with ENOTEMPTY or EEXIST while something is in it. */
+  /** Removes a directory. Rejects with ENOTEMPTY or EEXIST if it is not empty. */
   async removeFolder(path: string): Promise<void> {
     const { folder, name } = await this.place(path);
     await this.call(procedures.rmdir, new XdrWriter().opaque(folder).text(name));
@@ -213,7 +213,7 @@ export class NfsClient {
 
 const unknown = { isFolder: false, isFile: false, size: 0, used: 0, ctime: 0 };
 
-/** fattr3, where the server sends it. */
+/** Reads an optional fattr3 structure. */
 function attributes(answer: XdrReader): Omit<NfsEntry, 'name'> | undefined {
   if (!answer.flag()) return undefined;
   const type = answer.u32();
@@ -225,7 +225,10 @@ function attributes(answer: XdrReader): Omit<NfsEntry, 'name'> | undefined {
   return { isFolder: type === 2, isFile: type === 1, size, used, ctime };
 }
 
-/** sattr3: each field with a mark whether it is set; size and times are never. */
+/**
+ * Appends a sattr3 structure, in which each field is preceded by a flag that says whether it is set. Size and
+ * times are never set.
+ */
 function change(
   args: XdrWriter,
   { mode, uid, gid }: { readonly mode: number; readonly uid?: number; readonly gid?: number },

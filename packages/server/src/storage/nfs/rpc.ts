@@ -1,11 +1,11 @@
-/** Remote procedure calls over TCP (RFC 5531) with the credentials of a user id, as NFS servers take them. */
+/** ONC RPC client over TCP (RFC 5531) that sends the UID-based credentials that NFS servers expect. */
 import { connect, type Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { XdrReader, XdrWriter } from './xdr.ts';
 
-/** Servers answer root only on ports that root alone can open. */
+/** Range of source ports. Servers accept root credentials only from privileged ports. */
 const rootPorts = { first: 665, last: 1023 };
-/** Longer answers are no answers to what is asked here. */
+/** Maximum response size in bytes. No valid response to this client's requests is larger. */
 const longestAnswer = 8 * 1024 ** 2;
 
 export interface RpcProgram {
@@ -26,7 +26,7 @@ export class RpcConnection {
 
   private constructor(
     private readonly socket: Socket,
-    /** Milliseconds that an answer may take. */
+    /** Timeout for each response in ms. */
     private readonly patience: number,
   ) {
     socket.unref();
@@ -53,7 +53,7 @@ export class RpcConnection {
     return !this.socket.destroyed;
   }
 
-  /** Rejects when the server refuses the call or does not answer in time. */
+  /** Sends a call. Rejects if the server denies it or does not respond in time. */
   call({ program, version }: RpcProgram, procedure: number, args: XdrWriter): Promise<XdrReader> {
     this.xid = (this.xid + 1) >>> 0;
     const { xid } = this;
@@ -83,7 +83,10 @@ export class RpcConnection {
     this.socket.destroy();
   }
 
-  /** A message comes in fragments, each with its length in front; the highest bit marks the last one. */
+  /**
+   * Reassembles messages from fragments. Each fragment has a length prefix whose highest bit marks the last
+   * fragment.
+   */
   private take(bytes: Buffer): void {
     this.received = Buffer.concat([this.received, bytes]);
     while (this.received.length >= 4) {

@@ -1,4 +1,7 @@
-/** XDR (RFC 4506), as far as NFS needs it: numbers are big-endian, everything is filled up to four bytes. */
+/**
+ * The subset of XDR (RFC 4506) that NFS needs. Numbers are big-endian, and all items are padded to a multiple
+ * of four bytes.
+ */
 
 const filled = (length: number): number => Math.ceil(length / 4) * 4;
 
@@ -19,7 +22,7 @@ export class XdrWriter {
     return this;
   }
 
-  /** Bytes whose number the reader knows. */
+  /** Writes fixed-length opaque data, without a length prefix. */
   fixed(bytes: Buffer): this {
     this.parts.push(bytes, Buffer.alloc(filled(bytes.length) - bytes.length));
     return this;
@@ -38,7 +41,7 @@ export class XdrWriter {
   }
 }
 
-/** Throws RangeError where the bytes end too early. */
+/** Decodes XDR data. Throws RangeError if the input ends early. */
 export class XdrReader {
   private at = 0;
   constructor(private readonly bytes: Buffer) {}

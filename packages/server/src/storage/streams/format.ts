@@ -1,26 +1,33 @@
-/** How a volume travels as a stream of bytes. Formats and their names are those of `pvesm export` in Proxmox VE. */
+/** Stream formats for volumes. The formats and their names match `pvesm export` in Proxmox VE. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 
 /**
- * `…+size`: the size of the volume in 8 bytes, then the content. `raw`: the disk, or the file, as it is; `qcow2`: the image file with
- * the snapshots in it; `tar`: the files of a subvolume; `zfs`: what `zfs send` writes.
+ * The `+size` formats start with the volume size in 8 bytes, followed by the content:
+ * - `raw`: the unmodified disk or file
+ * - `qcow2`: the image file including its snapshots
+ * - `tar`: the files of a subvolume
+ *
+ * `zfs` is the output of `zfs send`.
  */
 export const streamFormats = ['raw+size', 'qcow2+size', 'tar+size', 'zfs'] as const;
 export type StreamFormat = (typeof streamFormats)[number];
 
-/** What of a volume travels. */
+/** Selects which state of a volume is sent. */
 export interface SentState {
-  /** The state that this snapshot keeps; absent for the current one. */
+  /** Snapshot to send. Defaults to the current state. */
   readonly snapshot?: string;
-  /** Only what has changed since this snapshot, which the receiving volume has. */
+  /** Sends only the changes since this snapshot, which must exist on the receiving volume. */
   readonly base?: string;
-  /** With the snapshots of the volume, back to `base`. */
+  /** Includes the volume's snapshots, back to `base`. */
   readonly withSnapshots?: boolean;
 }
 
-/** Takes a part of a stream; resolves when it wants more. The bytes may be overwritten then. */
+/**
+ * Consumes a chunk of a stream. Resolves when it is ready for more, after which the caller may reuse the
+ * buffer.
+ */
 export type ByteSink = (bytes: Buffer) => Promise<void>;
 
 export function sizeHeader(size: number): Buffer {
@@ -29,7 +36,7 @@ export function sizeHeader(size: number): Buffer {
   return header;
 }
 
-/** Rejects with 'failed' when the stream ends before, or names no size that a volume could have. */
+/** Reads the volume size. Rejects with 'failed' if the header is truncated or the size is out of range. */
 export async function readSizeHeader(input: ByteReader): Promise<number> {
   const header = await input.read(8);
   const size = header.length === 8 ? header.readBigUInt64LE() : -1n;

@@ -8,7 +8,7 @@ const KiB = 1024;
 const MiB = KiB * KiB;
 const { signal } = new AbortController();
 
-/** A disk with data in two places, one of them across the end of a part. */
+/** Returns a disk with two data regions, one of which spans a chunk boundary. */
 function content(): Buffer {
   const disk = Buffer.alloc(5 * MiB + 4 * KiB);
   disk.fill(0xab, MiB - 10 * KiB, MiB + 10 * KiB);

@@ -1,21 +1,21 @@
-/** The content of a disk as a stream, read from and written to an NBD server: a few requests are under way at the same time. */
+/** Streams the content of a disk from or to an NBD server, with several requests in flight. */
 import type { ByteReader } from '../../util/byte-reader.ts';
 import { longestRange, type NbdClient } from '../nbd/client.ts';
 import { type ByteSink, endedEarly } from './format.ts';
 
 const partSize = 1024 ** 2;
 const partsAhead = 4;
-/** Zeros are looked for in pieces of this size: smaller holes are not worth a request. */
+/** Granularity of zero detection. Smaller holes are not worth a separate request. */
 const holeSize = 64 * 1024;
 const zeros = Buffer.alloc(partSize);
 
 export interface StreamProgress {
   readonly signal: AbortSignal;
-  /** Called with the number of bytes of each part that is done. */
+  /** Called with the size in bytes of each completed chunk. */
   readonly onBytes?: (bytes: number) => void;
 }
 
-/** Sends the whole disk in order. Holes cost no reading. */
+/** Sends the whole disk in order. Holes are sent as zeros without being read. */
 export async function sendDisk(
   disk: Pick<NbdClient, 'size' | 'extents' | 'read'>,
   sink: ByteSink,
@@ -44,7 +44,7 @@ export async function sendDisk(
           const buffer = free.pop() as Buffer;
           const part = buffer.subarray(0, size);
           const done = disk.read(offset, part);
-          // Looked at when its turn comes.
+          // Avoid an unhandled rejection. The error is thrown when this read is awaited.
           done.catch(() => {});
           reading.push({ buffer, part, done });
         }
@@ -55,7 +55,10 @@ export async function sendDisk(
   while (reading.length > 0) await take();
 }
 
-/** Fills a disk with `size` bytes. `zeroed`: it reads as zeros already, so that zeros need not be written. */
+/**
+ * Writes `size` bytes from the stream to a disk. If `zeroed` is set, the disk already reads as zeros, so zero
+ * ranges are skipped.
+ */
 export async function receiveDisk(
   input: ByteReader,
   disk: Pick<NbdClient, 'write' | 'writeZeroes'>,
@@ -95,7 +98,7 @@ interface Piece {
   readonly zero: boolean;
 }
 
-/** Divides bytes into ranges of zeros and of data. */
+/** Splits a buffer into zero ranges and data ranges. */
 export function pieces(part: Buffer): Piece[] {
   const found: Piece[] = [];
   for (let begin = 0; begin < part.length; begin += holeSize) {

@@ -1,4 +1,4 @@
-/** Copies of volumes on other nodes of the cluster. */
+/** Copies volumes to other nodes of the cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -18,13 +18,13 @@ export interface NodeCopyServices extends StreamServices {
 }
 
 export interface NodeCopyRequest {
-  /** Volume ids. */
+  /** `source` and `target` are volume IDs. */
   readonly source: string;
   readonly target: string;
   readonly node: string;
 }
 
-/** Sends a volume to another node, whose own task makes the copy; ends with that. */
+/** Sends a volume to another node, and waits for the task that creates the copy there. */
 export async function copyToNode(
   services: NodeCopyServices,
   { source, target, node }: NodeCopyRequest,
@@ -32,7 +32,7 @@ export async function copyToNode(
 ): Promise<void> {
   const { storage, store, settings } = services;
   const volume = await storage.info(source);
-  // What every storage can take: the other node's may be of another type.
+  // Use a format that every storage accepts, because the target storage may be of a different type.
   const format = (await sendFormats(services, volume)).find(
     (one) => one === 'raw+size' || one === 'tar+size',
   );
@@ -61,7 +61,7 @@ export async function copyToNode(
     ended.catch(() => {});
     await offer
       .send((sink) => sendVolume(services, { volid: source, format }, sink, { ...task, signal }), signal)
-      // The other node's task knows better what went wrong.
+      // Prefer the error of the remote task, which is more specific.
       .catch(async (error: unknown) => {
         if (!task.signal.aborted) await ended;
         throw error;
@@ -78,7 +78,7 @@ export async function copyToNode(
   }
 }
 
-/** Rejects with what the other node's task says. */
+/** Polls a task on another node until it stops. Rejects with the task's exit status if it failed. */
 export async function untilEnded(
   services: Pick<NodeCopyServices, 'store' | 'paths' | 'settings'>,
   node: string,

@@ -1,13 +1,14 @@
 /**
- * The way of a volume to another node. The node that has it listens and tells the other one, through the API, where and by which key
- * (TLS-PSK): only who has the key gets a byte, and no certificate is needed.
+ * Transport for sending a volume to another node. The source node listens and passes its address and a
+ * pre-shared key to the target node through the API. With TLS-PSK, only a peer that has the key receives any
+ * data, and no certificate is needed.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import type { ByteSink } from './format.ts';
 
-/** Those of migrations, which the firewall lets other nodes reach. */
+/** The migration port range, which the firewall opens to other nodes. */
 const ports = { first: 60000, last: 60050 };
 const identity = 'volume';
 const cipher = {
@@ -20,17 +21,19 @@ const connectWithin = 10_000;
 export interface StreamAddress {
   readonly host: string;
   readonly port: number;
-  /** Hex. */
+  /** Hex-encoded pre-shared key. */
   readonly key: string;
 }
 
 export interface StreamOffer extends StreamAddress {
-  /** Sends what `write` writes to the node that connects. Rejects when it goes before the end. */
+  /**
+   * Waits for a node to connect and sends it the output of `write`. Rejects if the node disconnects early.
+   */
   send(write: (sink: ByteSink) => Promise<void>, signal: AbortSignal): Promise<void>;
   close(): void;
 }
 
-/** Waits for connections of another node. `server` emits `secureConnection` for each of them. */
+/** Listens for connections from another node. `server` emits `secureConnection` for each of them. */
 export async function listenForNode(
   host: string,
 ): Promise<{ readonly server: Server; readonly address: StreamAddress }> {
@@ -38,7 +41,7 @@ export async function listenForNode(
   const pskCallback = (_socket: TLSSocket, name: string) => (name === identity ? key : null);
   const server = createServer({ ...cipher, pskCallback });
   const port = await listen(server, host);
-  // A stranger's attempt is no error of the transfer.
+  // A failed handshake by an unknown client must not fail the transfer.
   server.on('tlsClientError', () => {});
   return { server, address: { host, port, key: key.toString('hex') } };
 }
@@ -81,7 +84,7 @@ async function listen(server: Server, host: string): Promise<number> {
   throw new Error(`all ports from ${ports.first} to ${ports.last} are in use`);
 }
 
-/** The stream that another node offers. */
+/** Connects to a stream that another node offers. */
 export async function openStream(
   { host, port, key }: StreamAddress,
   signal: AbortSignal,
@@ -93,7 +96,7 @@ export async function openStream(
     ...cipher,
     timeout: connectWithin,
     pskCallback: () => ({ psk, identity }),
-    // Who has the key is the node that was meant.
+    // The pre-shared key already authenticates the server.
     checkServerIdentity: () => undefined,
   });
   socket.once('timeout', () => socket.destroy(new Error('no answer')));

@@ -1,6 +1,7 @@
 /**
- * Volumes as streams, for every storage: full ones are made of what all drivers can do, those with snapshots and those with no more than
- * what has changed by the backend itself. Copies between nodes, `pvesm export` and `pvesm import` use them.
+ * Sends and receives volumes as streams on any storage. Full streams use only operations that every driver
+ * supports. Incremental streams and streams with snapshots come from the backend itself. Used for copies
+ * between nodes, `pvesm export` and `pvesm import`.
  */
 import { createWriteStream } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
@@ -39,7 +40,7 @@ export interface StreamServices {
 
 type StreamTask = Pick<TaskContext, 'signal' | 'undo' | 'progress'>;
 
-/** Formats in which a volume can be sent, the best first. */
+/** Returns the formats in which a volume can be sent, in order of preference. */
 export async function sendFormats(
   { storage }: Pick<StreamServices, 'storage'>,
   volume: Pick<Volume, 'volid' | 'content' | 'format' | 'parent'>,
@@ -47,7 +48,7 @@ export async function sendFormats(
 ): Promise<StreamFormat[]> {
   const { capabilities, streams } = await storage.driver(parseVolumeId(volume.volid).storage);
   const { format, parent } = volume;
-  // Backends send an encrypted disk as it is, which opens by the key of its present owner alone.
+  // A native stream sends an encrypted disk as is, so only the key of its current owner could open the copy.
   const isBound = format === 'luks' && state.base === undefined && !state.withSnapshots;
   const own = streams && !isBound ? [streams.format] : [];
   if (state.base !== undefined) return own;
@@ -57,7 +58,7 @@ export async function sendFormats(
   return [...own, format === 'subvol' ? 'tar+size' : 'raw+size', ...file];
 }
 
-/** Formats from which a storage can make a volume of this kind. */
+/** Returns the stream formats from which the storage can create a volume of the given format. */
 export async function receiveFormats(
   { storage }: Pick<StreamServices, 'storage'>,
   target: string,
@@ -78,7 +79,10 @@ export interface SendRequest extends SentState {
   readonly format: StreamFormat;
 }
 
-/** Writes a volume to `sink`. Nobody changes it meanwhile, or a snapshot is sent. */
+/**
+ * Writes a volume to `sink`. Unless a snapshot is sent, the caller must ensure that the volume does not
+ * change meanwhile.
+ */
 export async function sendVolume(
   services: StreamServices,
   { volid, format, ...state }: SendRequest,
@@ -141,12 +145,14 @@ async function sendTree(
 export interface NewVolumeRequest extends Pick<ReceiveRequest, 'vmid' | 'name' | 'base'> {
   readonly storage: string;
   readonly format: StreamFormat;
-  /** What the volume is to be: its format, and its content when that is a file. */
+  /** Format of the new volume. `content` is set if the volume is a plain file. */
   readonly volume: VolumeFormat;
   readonly content?: FileContent;
 }
 
-/** Makes a volume of a stream; gives its volume id. What is made on the way is registered for undo. */
+/**
+ * Creates a volume from a stream and returns its volume ID. Registers undo steps for everything it creates.
+ */
 export async function receiveVolume(
   services: StreamServices,
   request: NewVolumeRequest,
@@ -167,7 +173,8 @@ export async function receiveVolume(
     const placed = (own: string) => (base === undefined ? onPlaced(`${place}:${own}`) : undefined);
     const wanted = { vmid, format: request.volume, onPlaced: placed };
     const named = { ...(name === undefined ? {} : { name }), ...(base === undefined ? {} : { base }) };
-    // The kernel takes `zfs receive` for broken off when it is stopped.
+    // Throttle the input instead of pausing the process, because the kernel treats a stopped `zfs receive` as
+    // interrupted.
     const held = heldInput(input, mustWait, task.signal);
     const volid = `${place}:${await streams?.receive({ ...wanted, ...named }, held, task.signal)}`;
     if (request.volume === 'luks' && !(await isOpened(await storage.imageSource(volid))))
@@ -205,7 +212,7 @@ export async function receiveVolume(
   return volid;
 }
 
-/** Files wait in the node's own folder until they are whole. */
+/** Receives a file into the node's spool directory and adds it to the storage once it is complete. */
 async function receiveFile(
   services: StreamServices,
   { storage, name }: NewVolumeRequest,
@@ -220,7 +227,10 @@ async function receiveFile(
   return services.storage.adopt(storage, content, name ?? '', staged);
 }
 
-/** An image file with the snapshots in it takes the place of an empty one. */
+/**
+ * Receives a qcow2 file including its snapshots. Allocates an empty image and then replaces it with the
+ * received file.
+ */
 async function receiveImageFile(
   { storage }: StreamServices,
   place: string,

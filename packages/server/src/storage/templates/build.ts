@@ -1,7 +1,7 @@
 /**
- * Templates of containers from a distribution's own packages, by debootstrap. It fetches only what the archive's keys
- * sign; the scripts of these packages run as root in the new tree, in namespaces of their own, so that mounts and
- * processes that they leave end with them.
+ * Builds container templates from a distribution's packages with debootstrap, which accepts only packages
+ * signed by the archive keys. Package scripts run as root in the new tree. They run in separate namespaces,
+ * so any mounts and processes that they leave behind go away with the build.
  */
 import { access, chmod, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,10 +29,10 @@ import {
 const debootstrap = '/usr/sbin/debootstrap';
 const scripts = '/usr/share/debootstrap/scripts';
 
-/** Nothing on the node sees the mounts of the build; its processes end with the first. */
+/** Hides the build's mounts from the host and kills all of its processes when the first one exits. */
 const apart = ['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child', '--mount-proc', '--'];
 
-/** Left out of the archive: what containers make anew, and what apt fetches again. */
+/** Paths excluded from the archive, because containers recreate them or apt downloads them again. */
 const leftOut = ['./dev/*', './proc/*', './sys/*', './run/*', './tmp/*', './var/cache/apt/*.bin'];
 
 export async function checkBuild({ storage }: IncomingServices, params: BuildParams): Promise<void> {
@@ -51,7 +51,7 @@ export async function checkBuild({ storage }: IncomingServices, params: BuildPar
   await demandUntaken(storage, volidOf(params, plan));
 }
 
-/** The task. `reach`: which addresses it may fetch from when the caller has chosen the mirror. */
+/** Runs the build task. `reach` limits the addresses that may be contacted if the caller chose the mirror. */
 export async function buildTemplate(
   services: IncomingServices,
   params: BuildParams,
@@ -63,7 +63,8 @@ export async function buildTemplate(
   const folder = stagingPath(paths.run);
   const archive = await newStagingPath(storage, paths, { storage: params.storage, content: 'vztmpl' });
   for (const path of [folder, archive]) task.undo(stagedFileUndo, { path });
-  // The tree is as open as a system's; nobody but root comes to it.
+  // The tree has the open permissions of a root file system, so keep it in a directory that only root can
+  // enter.
   const tree = join(folder, 'tree');
   await mkdir(folder, { mode: 0o700 });
   try {
@@ -72,7 +73,8 @@ export async function buildTemplate(
         'templates.building',
       )`building ${plan.distribution} '${plan.suite}' for ${plan.arch} from ${plan.mirror}`,
     );
-    // The node's own mirror, and the distribution's, are the administrator's choice, independent of the caller.
+    // The default mirrors of the node and the distribution are not restricted, because the caller has no
+    // influence on them.
     await runDebootstrap(plan, tree, params.mirror === undefined ? 'any' : reach, task);
     await finish(plan, tree);
     task.progress(0.9, msg('templates.packing')`packing`);
@@ -127,11 +129,11 @@ const basics = {
   DEBIAN_FRONTEND: 'noninteractive',
 };
 
-/** Proxies are the only thing of the node's environment that the build needs. */
+/** Returns the proxy variables, which are the only part of the node's environment that the build needs. */
 const ownProxies = (): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(https?|no)_proxy$/i.test(name)));
 
-/** Takes out what belongs to the build or to one machine: each container gets its own. */
+/** Removes build leftovers and machine-specific files, which each container generates for itself. */
 async function finish(plan: BuildPlan, tree: string): Promise<void> {
   const empty = async (folder: string, what: RegExp) => {
     for (const name of await readdir(join(tree, folder)).catch(() => []))
@@ -183,13 +185,13 @@ async function buildHost(): Promise<BuildHost> {
   };
 }
 
-/** The archive from which the node's own apt takes the suite; undefined when it has none. */
+/** Returns the mirror that the node's apt uses for the suite, or undefined if there is none. */
 async function ownMirror(suite: string): Promise<string | undefined> {
   const format = ['--format', '$(RELEASE) $(COMPONENT) $(REPO_URI)', 'Created-By: Packages'];
   const asked = await run('apt-get', ['indextargets', ...format]).catch(() => undefined);
   const lines = (asked?.stdout ?? '').split('\n').map((line) => line.split(' '));
   const found = lines.find(([name, component]) => name === suite && component === 'main')?.[2];
-  // debootstrap fetches by HTTP alone; apt knows other ways.
+  // apt supports other transports, but debootstrap is limited to HTTP(S).
   return found !== undefined && /^https?:/.test(found) ? found : undefined;
 }
 

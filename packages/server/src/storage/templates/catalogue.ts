@@ -1,6 +1,6 @@
 /**
- * The catalogue of container templates: an index from the address that the datacenter's option `template-catalogue`
- * names, kept on the node once its signature was checked.
+ * The container template catalog. Its index is downloaded from the URL in the datacenter option
+ * `template-catalogue` and cached on the node after its signature is verified.
  */
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,43 +25,49 @@ export interface CatalogueServices {
   readonly paths: DataPaths;
 }
 
-/** What is kept of the last index. */
+/** Cached copy of the most recent index. */
 interface Kept {
-  /** The option's text for which it was fetched. */
+  /** Value of the datacenter option when the index was fetched. */
   readonly option: string;
-  /** Milliseconds since the epoch. */
+  /** Time of the download in ms since the epoch. */
   readonly fetched: number;
   readonly text: string;
 }
 
-/** Longest index, and its longest signature (bytes). */
+/** Size limits for the index and its signature. */
 const longestIndex = 32 * 1024 ** 2;
 const longestSignature = 64 * 1024;
 
-/** An index older than this (ms) is fetched again when somebody asks. */
+/** An older index is fetched again on the next request. */
 const goodFor = 24 * 3600 * 1000;
 
-/** A server that is silent for so long (ms) has no index for us. */
+/** The download fails if the server sends nothing for this long. */
 const silence = 15_000;
 
 const option = ({ store }: CatalogueServices): string | undefined =>
   datacenterOption(store, 'template-catalogue');
 const keptPath = ({ paths }: CatalogueServices): string => join(paths.root, 'template-catalogue.json');
 
-/** Templates on offer: those of the catalogue, where the datacenter has one, and the defaults of every node. */
+/**
+ * Returns the available templates, which are those of the datacenter's catalog, if any, plus the built-in
+ * defaults.
+ */
 export async function offeredTemplates(services: CatalogueServices): Promise<OfferedTemplate[]> {
   const own = await catalogueTemplates(services);
   const names = new Set(own.map(({ template }) => template));
   return [...own, ...defaultTemplates().flatMap(({ offer }) => (names.has(offer.template) ? [] : [offer]))];
 }
 
-/** None without a catalogue. Fetches the index when there is none yet, or an old one. */
+/**
+ * Returns the templates of the catalog, or none if no catalog is configured. Fetches the index if it is
+ * missing or stale.
+ */
 export async function catalogueTemplates(services: CatalogueServices): Promise<OfferedTemplate[]> {
   const wanted = option(services);
   if (wanted === undefined) return [];
   const kept = readKept(services);
   if (kept?.option === wanted) {
-    // A catalogue that cannot be reached at the moment is no reason to offer nothing.
+    // Fall back to the stale index if the catalog is unreachable.
     const text =
       Date.now() - kept.fetched < goodFor ? kept.text : await fetchIndex(services).catch(() => kept.text);
     return parseIndex(text, settingsOf(wanted).url);
@@ -69,7 +75,10 @@ export async function catalogueTemplates(services: CatalogueServices): Promise<O
   return parseIndex(await fetchIndex(services), settingsOf(wanted).url);
 }
 
-/** One of them, with its source when it is a default. Throws ParameterError when there is no such template. */
+/**
+ * Returns an available template by name, with its source if it is a built-in default. Throws `ParameterError`
+ * if there is no such template.
+ */
 export async function offeredTemplate(
   services: CatalogueServices,
   name: string,
@@ -82,14 +91,14 @@ export async function offeredTemplate(
   });
 }
 
-/** Has the datacenter a catalogue? */
+/** Returns true if the datacenter has a catalog configured. */
 export const hasCatalogue = (services: CatalogueServices): boolean => option(services) !== undefined;
 
 function readKept(services: CatalogueServices): Kept | undefined {
   try {
     return JSON.parse(readTextIfPresent(keptPath(services)) ?? 'null') ?? undefined;
   } catch {
-    // Half of a file after a power cut: it is fetched again.
+    // The file may be truncated after a power failure. The index is then fetched again.
     return undefined;
   }
 }
@@ -98,7 +107,7 @@ const settingsOf = (text: string) => parsePropertyString(templateCatalogueFields
 
 const underWay = new Map<string, Promise<string>>();
 
-/** Fetches and keeps the index; gives its text. Those who ask at the same time wait for the same one. */
+/** Fetches and caches the index, and returns its text. Concurrent callers share one download. */
 export function fetchIndex(services: CatalogueServices, signal?: AbortSignal): Promise<string> {
   const wanted = option(services);
   if (wanted === undefined) return Promise.reject(new Error('the datacenter has no catalogue of templates'));
@@ -118,7 +127,7 @@ async function fetchNow(services: CatalogueServices, wanted: string, signal?: Ab
       )`An index downloaded over HTTP needs a signature. Set 'keyring' in the option template-catalogue.`,
     );
   }
-  // Not in the spool: that belongs to the gateway's user, and a sandbox has no rights there.
+  // Avoid the spool directory, which belongs to the gateway user and is not accessible from a sandbox.
   const index = stagingPath(services.paths.run);
   const [packed, signature] = [`${index}.gz`, `${index}.asc`];
   const limits = { silence, ...(signal ? { signal } : {}) };
@@ -141,7 +150,7 @@ async function fetchNow(services: CatalogueServices, wanted: string, signal?: Ab
   }
 }
 
-/** gpgv accepts signatures by any key of the keyring, and nothing else. */
+/** Verifies the index with gpgv, which accepts a signature only if its key is in the keyring. */
 async function demandSignature(
   index: string,
   signature: string,

@@ -1,13 +1,13 @@
 /**
- * Templates that every node offers without a catalogue: Debian, built from its own packages, and images of common
- * applications from their registry. They are listed and downloaded as those of a catalogue.
+ * Templates that every node offers without a catalog. Debian is built from its packages, and images of common
+ * applications are pulled from their registry. They are listed and downloaded like catalog templates.
  */
 import { existsSync } from 'node:fs';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { BuildParams } from './distribution.ts';
 import type { OfferedTemplate } from './index-format.ts';
 
-/** How a default template comes into a storage. */
+/** Describes how a default template is obtained. */
 export type TemplateSource =
   | { readonly kind: 'build'; readonly distribution: BuildParams['distribution']; readonly suite: string }
   | { readonly kind: 'pull'; readonly reference: string };
@@ -17,7 +17,7 @@ export interface DefaultTemplate {
   readonly from: TemplateSource;
 }
 
-/** Debian's names of the architectures that nodes have, by Node.js's. */
+/** Maps Node.js architecture names to Debian's. */
 const architectures: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' };
 
 const releases = [
@@ -25,7 +25,7 @@ const releases = [
   { version: '12', suite: 'bookworm' },
 ] as const;
 
-/** Tags that follow the releases of a version. */
+/** Each tag tracks the latest release of its version. */
 const images = [
   {
     reference: 'docker.io/library/caddy:2',
@@ -47,7 +47,7 @@ const images = [
   { reference: 'docker.io/valkey/valkey:8', headline: msg('templates.valkey')`Valkey: in-memory data store` },
 ] as const;
 
-/** Sections of the list, as those of Proxmox VE's catalogue. */
+/** Section names in the template list, in the style of the Proxmox VE catalog. */
 const sections = { build: 'system', pull: 'oci' } as const;
 
 export function defaultTemplates(arch = process.arch): DefaultTemplate[] {
@@ -93,7 +93,10 @@ export function defaultTemplates(arch = process.arch): DefaultTemplate[] {
   return [...systems.filter(isKnownSuite), ...applications];
 }
 
-/** An older debootstrap does not know a newer release. Without any, the build says what is missing. */
+/**
+ * Returns false for a release that the installed debootstrap is too old to know. If debootstrap is missing,
+ * the template is still offered and the build reports the problem.
+ */
 function isKnownSuite({ from }: DefaultTemplate): boolean {
   const scripts = '/usr/share/debootstrap/scripts';
   return from.kind !== 'build' || !existsSync(scripts) || existsSync(`${scripts}/${from.suite}`);

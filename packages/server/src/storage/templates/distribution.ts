@@ -1,4 +1,7 @@
-/** How the systems that templates are built of are put together: pure, so that tests show what debootstrap is told. */
+/**
+ * Plans the build of a template for a distribution. The code is pure, so that tests can check the debootstrap
+ * arguments.
+ */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 
@@ -13,16 +16,16 @@ export interface BuildParams {
   readonly filename?: string;
 }
 
-/** What the node is, for what the caller has not said. */
+/** Properties of the node, used as defaults for parameters that the caller omits. */
 export interface BuildHost {
-  /** ID and VERSION_CODENAME of os-release(5). */
+  /** `id` and `codename` are ID and VERSION_CODENAME from os-release(5). */
   readonly id: string;
   readonly codename: string;
-  /** Debian's name of its architecture. */
+  /** Debian name of the node's architecture. */
   readonly arch: string;
   /** Names of the suites that debootstrap knows. */
   readonly suites: ReadonlySet<string>;
-  /** What the node's own apt takes its packages from; undefined when that is not known. */
+  /** Mirror that the node's apt uses, or undefined if unknown. */
   readonly mirror?: string | undefined;
 }
 
@@ -31,9 +34,9 @@ export interface BuildPlan {
   readonly suite: string;
   readonly arch: string;
   readonly mirror: string;
-  /** The archive's public keys: packages that they do not sign are not taken. */
+  /** Public keys of the archive. Packages that are not signed by one of them are rejected. */
   readonly keyring: string;
-  /** Debian package with that file. */
+  /** Debian package that provides the keyring. */
   readonly keyringPackage: string;
   readonly filename: string;
   /** Lines of the template's sources.list. */
@@ -44,18 +47,18 @@ export interface BuildPlan {
 interface Archive {
   readonly suite: string;
   readonly mirror: string;
-  /** Archives of architectures beside the PC's stand elsewhere. */
+  /** Mirror for architectures other than x86. */
   readonly otherMirror: string;
   readonly keyring: string;
   readonly keyringPackage: string;
   readonly components: string;
-  /** The script of a suite that is newer than this debootstrap. */
+  /** debootstrap script to use for a suite that the installed debootstrap does not know. */
   readonly script: string;
   readonly packages: readonly string[];
   readonly updates: (mirror: string, suite: string) => readonly (readonly [mirror: string, suite: string])[];
 }
 
-/** What a system that people log in to has, beyond what the distribution itself calls required. */
+/** Packages for an interactive system, in addition to those that the distribution marks as required. */
 const common = [
   ...['systemd-sysv', 'dbus', 'iproute2', 'iputils-ping', 'netbase', 'tzdata', 'procps', 'less', 'nano'],
   ...['ca-certificates', 'openssh-server', 'cron'],
@@ -97,13 +100,19 @@ const archives: Readonly<Record<Distribution, Archive>> = {
   },
 };
 
-/** Architectures whose programs the node runs: those of the package's scripts are run while it is built. */
+/**
+ * Architectures that each node architecture can execute. This matters because package scripts run during the
+ * build.
+ */
 const runnable: Readonly<Record<string, readonly string[]>> = {
   amd64: ['amd64', 'i386'],
   arm64: ['arm64', 'armhf'],
 };
 
-/** Everything that is decided before anything is fetched. `today`: YYYYMMDD, part of the name. */
+/**
+ * Resolves all build parameters without downloading anything. `today` is the date as YYYYMMDD, used in the
+ * file name.
+ */
 export function planBuild(params: BuildParams, host: BuildHost, today: string): BuildPlan {
   const { distribution } = params;
   const archive = archives[distribution];
@@ -134,7 +143,7 @@ export function planBuild(params: BuildParams, host: BuildHost, today: string): 
   };
 }
 
-/** Suites before Ubuntu 22.10 have the resolver in the package of systemd. */
+/** Returns the packages to install. Before Ubuntu 22.10, the resolver is part of the systemd package. */
 function packagesOf({ packages }: Archive, suite: string): readonly string[] {
   const inSystemd = ['bionic', 'focal', 'jammy'].includes(suite);
   return inSystemd ? packages.filter((name) => name !== 'systemd-resolved') : packages;
@@ -150,12 +159,18 @@ function demandRunnable(arch: string, own: string): void {
   });
 }
 
-/** How far debootstrap is, by its messages; see debootstrap's own list of them. */
+/**
+ * Estimates the progress of debootstrap from its output. The message formats are defined in the debootstrap
+ * sources.
+ */
 export class BuildProgress {
   private fetched = 0;
   private handled = 0;
 
-  /** 0 to 1, with what it is at; undefined for a line that says nothing of it. */
+  /**
+   * Returns the progress from 0 to 1 and the current phase, or undefined if the line does not indicate
+   * progress.
+   */
   take(line: string): { readonly fraction: number; readonly note: AnyText } | undefined {
     const [, verb] = /^I: (Retrieving|Validating|Extracting|Unpacking|Configuring) [a-z0-9]/.exec(line) ?? [];
     if (verb === undefined) return undefined;
@@ -167,7 +182,7 @@ export class BuildProgress {
       };
     }
     if (verb === 'Validating') return undefined;
-    // Each package is unpacked once and configured once; the required ones are extracted before.
+    // Each package is unpacked once and configured once. Required packages are also extracted first.
     this.handled += 1;
     const all = Math.max(1, this.fetched * 2.5);
     return {
@@ -177,7 +192,7 @@ export class BuildProgress {
   }
 }
 
-/** What went wrong, and what to do, by what debootstrap said last. */
+/** Returns an actionable error message based on the last error that debootstrap printed. */
 export function buildFailure(plan: BuildPlan, lines: readonly string[]): AnyText {
   const errors = lines.filter((line) => /^[EW]: /.test(line)).map((line) => line.slice(3));
   const last = errors.at(-1) ?? lines.at(-1) ?? 'no output';

@@ -1,4 +1,4 @@
-/** Downloads of templates that the catalogue offers. */
+/** Downloads templates that the catalog offers. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -57,8 +57,8 @@ function demandSum(offer: OfferedTemplate): ExpectedChecksum {
 }
 
 /**
- * The task. A template that is there already, and is the right one, is all that was asked for. `reach` is the caller's
- * own: defaults are built and pulled as by the operations for that.
+ * Runs the download task. It succeeds without downloading if the correct template already exists. Default
+ * templates are built or pulled with the caller's `reach`, as in the dedicated build and pull operations.
  */
 export async function downloadTemplate(
   services: Services,
@@ -95,6 +95,7 @@ export async function downloadTemplate(
     checksum: digest,
     'checksum-algorithm': algorithm,
   } as const;
-  // The catalogue's servers are the administrator's choice, independent of the caller.
+  // The catalog's servers are not restricted, because the administrator chose them and the caller has no
+  // influence on them.
   await fetchUrl(services, request, 'any', task);
 }

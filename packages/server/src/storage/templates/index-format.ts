@@ -1,6 +1,7 @@
 /**
- * The index of a template catalogue, in the format of Proxmox VE's aplinfo.dat: stanzas of `Key: value` with blank lines
- * between them, as in Debian's control files; lines that begin with a blank go on with the value above.
+ * Parses the index of a template catalog, in the format of Proxmox VE's aplinfo.dat. As in Debian control
+ * files, it consists of `Key: value` stanzas separated by blank lines, and an indented line continues the
+ * previous value.
  */
 
 import { tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
@@ -22,18 +23,20 @@ export interface OfferedTemplate {
   readonly architecture?: string;
   readonly maintainer?: string;
   readonly infopage?: string;
-  /** Relative to `source`, or an address of its own. */
+  /** Path relative to `source`, or an absolute URL. */
   readonly location: string;
-  /** Folder of the index. */
+  /** URL of the directory that contains the index. */
   readonly source: string;
   readonly md5sum?: string;
   readonly sha512sum?: string;
 }
 
-/** Templates that a catalogue may offer; more are left out. */
+/** Any further entries of a catalog are ignored. */
 const mostTemplates = 10_000;
 
-/** Reads an index that came from `url`. Stanzas that are no template of containers are left out. */
+/**
+ * Parses an index that was downloaded from `url`. Skips stanzas that do not describe a container template.
+ */
 export function parseIndex(text: string, url: string): OfferedTemplate[] {
   const source = new URL('.', url).href.replace(/\/$/, '');
   return text
@@ -90,7 +93,7 @@ function offer(given: Map<string, string>, source: string): OfferedTemplate[] {
 export const addressOf = ({ location, source }: OfferedTemplate): string =>
   new URL(location, `${source}/`).href;
 
-/** The strongest checksum that the index has for it. */
+/** Returns the strongest checksum that the index lists for the template. */
 export function checksumOf({ sha512sum, md5sum }: OfferedTemplate): ExpectedChecksum | undefined {
   if (sha512sum && /^[0-9a-f]{128}$/i.test(sha512sum)) {
     return { algorithm: 'sha512', digest: sha512sum.toLowerCase() };

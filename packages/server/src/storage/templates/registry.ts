@@ -1,4 +1,7 @@
-/** OCI registries, by skopeo: it runs in a sandbox with the network, and can write to nothing but its folder. */
+/**
+ * Accesses OCI registries through skopeo, which runs in a sandbox with network access and can write only to
+ * its own directory.
+ */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -16,21 +19,21 @@ import { stagedFileUndo } from '../uploads/undos.ts';
 
 const skopeo = '/usr/bin/skopeo';
 
-/** Registries take some seconds for long lists of tags (ms). */
+/** Registries can take several seconds to return a long list of tags. */
 const longestQuery = 60_000;
 
-/** As Docker does: what this machine offers to itself needs no certificate. */
+/** As in Docker, a registry on localhost does not need a valid certificate. */
 const isLocal = (reference: string): boolean => /^(localhost|127(\.\d+){3})(:\d+)?\//.test(reference);
 
-/** The caller of a request to a registry, and the addresses that are permitted for it. */
+/** Context of a registry request, including the addresses that the caller may connect to. */
 export interface RegistryAccess {
   readonly paths: DataPaths;
   readonly reach: Reach;
 }
 
 /**
- * Tags of a repository. Rejects with 'failed' and what the registry said, with 'forbidden' for an address that is out
- * of the caller's reach.
+ * Returns the tags of a repository. Rejects with 'failed' and the registry's error message, or with
+ * 'forbidden' if the caller may not connect to the address.
  */
 export async function repositoryTags(
   access: RegistryAccess,
@@ -49,7 +52,10 @@ export interface PullParams {
   readonly filename?: string;
 }
 
-/** `registry.example.com/team/app:1.0` is kept as app_1.0.tar. */
+/**
+ * Returns the file name for a pulled image. For example, `registry.example.com/team/app:1.0` is stored as
+ * app_1.0.tar.
+ */
 function pulledName({ reference, filename }: PullParams): string {
   const name = filename ?? (reference.split('/').at(-1) ?? reference).replace(':', '_');
   return uploadFileName('vztmpl', name.endsWith('.tar') ? name : `${name}.tar`);
@@ -60,7 +66,7 @@ export async function checkPull({ storage }: IncomingServices, params: PullParam
   await demandUntaken(storage, formatVolumeId(params.storage, `vztmpl/${pulledName(params)}`));
 }
 
-/** The task: fetches the image for this machine's processor and makes it a volume. */
+/** Runs the pull task, which downloads the image for this node's architecture and stores it as a volume. */
 export async function pullImage(
   services: IncomingServices,
   params: PullParams,
@@ -101,10 +107,10 @@ export async function pullImage(
   }
 }
 
-/** What a client of registries reads of the system: names, certificates, settings of registries. */
+/** Host files that a registry client needs for name resolution, certificates and registry settings. */
 const systemFiles = ['/etc/resolv.conf', '/etc/hosts', '/etc/nsswitch.conf', '/etc/ssl', '/etc/containers'];
 
-/** The bundle stands beside that of the daemon and the worker. */
+/** The relay bundle is in the same directory as the daemon and worker bundles. */
 const relay = fileURLToPath(new URL('./egress-relay.js', import.meta.url));
 
 interface SkopeoSandbox {
@@ -114,8 +120,9 @@ interface SkopeoSandbox {
 type SkopeoOptions = Pick<RunOptions, 'signal' | 'timeout' | 'onLine'>;
 
 /**
- * A registry can send its clients on to any address, for tokens and for layers. So skopeo has the node's network only
- * for callers who reach all of it; for others it has none but the way through the proxy.
+ * Runs skopeo. A registry can redirect its clients to any address for tokens and layers, so skopeo gets the
+ * host network only if the caller may connect to any address. Otherwise, its only network access is through
+ * the egress proxy.
  */
 async function runSkopeo(
   { paths, reach }: RegistryAccess,
@@ -124,7 +131,8 @@ async function runSkopeo(
   sandbox: SkopeoSandbox,
   options: SkopeoOptions,
 ) {
-  // Whether an image may be used is the caller's decision; the folder of its settings may not be there.
+  // Skip the signature policy. The caller decides whether to trust an image, and the policy directory may not
+  // exist.
   const command = [skopeo, '--insecure-policy', ...args];
   if (reach === 'any') {
     return runSandboxed(reference, { read: {}, network: true, ...sandbox }, command, options);
@@ -143,7 +151,10 @@ async function runSkopeo(
   });
 }
 
-/** `registry.example.com:5000/team/app`; undefined for a name at the registry that programs take without one. */
+/**
+ * Returns the host of a reference such as `registry.example.com:5000/team/app`, or undefined if the reference
+ * uses the default registry.
+ */
 function registryHost(reference: string): string | undefined {
   const [first = '', ...rest] = reference.split('/');
   if (rest.length === 0 || !/[.:]|^localhost$/.test(first)) return undefined;

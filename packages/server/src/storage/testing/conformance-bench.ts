@@ -1,4 +1,7 @@
-/** What the parts of the conformance suite share: the storage under test, volumes and files for it, how to demand errors. */
+/**
+ * Shared helpers for the driver conformance suite. Provides the storage under test, volume and file fixtures,
+ * and error assertions.
+ */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ErrorCode, RyokanError } from '@ryokan/api/errors.ts';
@@ -8,20 +11,23 @@ import type { StorageDriver, VolumeFormat } from '../driver.ts';
 
 export interface ConformanceSubject {
   readonly driver: StorageDriver;
-  /** A second driver on the same backend, as another process would have it. */
+  /** Second driver instance on the same backend, which simulates another process. */
   readonly other: StorageDriver;
-  /** Writes 4 KiB of `byte` at `offset` into an image, as a guest would. */
+  /** Writes 4 KiB filled with `byte` at `offset` in an image, as a guest would. */
   poke(name: string, offset: number, byte: number): Promise<void>;
-  /** The byte at `offset`. */
+  /** Reads the byte at `offset` in an image. */
   peek(name: string, offset: number): Promise<number>;
-  /** Grows an image that QEMU has open, as that of a running guest; gives the bytes that QEMU sees then. */
+  /**
+   * Grows an image while QEMU has it open, as for a running guest. Returns the new size that QEMU sees, in
+   * bytes.
+   */
   growOpen?(name: string, size: number): Promise<number>;
   cleanup(): Promise<void>;
 }
 
 export const MiB = 1024 * 1024;
 
-/** File names that fit each content type. */
+/** A valid file name for each content type. */
 export const fileNames: Readonly<Record<FileContent, string>> = {
   iso: 'debian-12.iso',
   vztmpl: 'debian-12-standard_12.7-1_amd64.tar.zst',
@@ -30,9 +36,9 @@ export const fileNames: Readonly<Record<FileContent, string>> = {
   import: 'cloud.qcow2',
 };
 
-/** One storage under test; made anew for each check. */
+/** Wraps the storage under test. Each test gets a new instance. */
 export class Bench {
-  /** `folder` takes files that are to be adopted. */
+  /** `folder` is a scratch directory for files that the driver will adopt. */
   constructor(
     readonly subject: ConformanceSubject,
     readonly folder: string,
@@ -42,17 +48,17 @@ export class Bench {
     return this.subject.driver;
   }
 
-  /** Format of a disk for which nobody asked for another. */
+  /** Returns the driver's default image format. */
   first(): VolumeFormat {
     return this.driver.capabilities.imageFormats[0] as VolumeFormat;
   }
 
-  /** An image of 4 MiB. */
+  /** Allocates a 4 MiB image. */
   allocate(vmid: number, format = this.first()): Promise<string> {
     return this.driver.allocate({ vmid, format, size: 4 * MiB });
   }
 
-  /** A file that can be adopted. */
+  /** Creates a file for the driver to adopt and returns its path. */
   async source(text = 'content'): Promise<string> {
     const path = join(this.folder, `source-${Math.random()}`);
     await writeFile(path, text);
@@ -63,17 +69,23 @@ export class Bench {
     return this.driver.adopt(content, file, await this.source());
   }
 
-  /** File contents that the driver declares. */
+  /** Returns the file content types that the driver supports. */
   contents(): FileContent[] {
     return fileContents.filter((one) => this.driver.capabilities.content.includes(one));
   }
 }
 
-/** To a driver an encrypted image is a raw one: what costs time is looked at once. */
+/**
+ * Omits `luks` if `raw` is in the list. Drivers treat encrypted images as raw, so slow tests need not cover
+ * both.
+ */
 export const distinct = (formats: readonly VolumeFormat[]): VolumeFormat[] =>
   formats.filter((format) => format !== 'luks' || !formats.includes('raw'));
 
-/** Demands that it fails with one of these codes and a text of one line; gives the error. */
+/**
+ * Asserts that the action rejects with one of the given error codes and a descriptive message. Returns the
+ * error.
+ */
 export async function fails(
   code: ErrorCode | readonly ErrorCode[],
   action: Promise<unknown> | (() => Promise<unknown>),
@@ -88,7 +100,7 @@ export async function fails(
   return error;
 }
 
-/** The number of a disk, from the end of its name. */
+/** Returns the disk number at the end of a volume name. */
 export function diskNumber(volume: string): number {
   return Number(/-disk-(\d+)(?:\.\w+)?$/.exec(volume)?.[1]);
 }
@@ -97,7 +109,7 @@ export function extensionOf(volume: string): string {
   return /\.\w+$/.exec(volume)?.[0] ?? '';
 }
 
-/** `stem` (`vm-100-x`) with the ending that images like `volume` have, and their beginning. */
+/** Builds a name from `stem` (such as `vm-100-x`) with the same prefix and extension as `volume`. */
 export function nameLike(volume: string, stem: string): string {
   const ending = extensionOf(volume);
   return (ending === '.subvol' ? stem.replace(/^vm-/, 'subvol-') : stem) + ending;

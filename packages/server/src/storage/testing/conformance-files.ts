@@ -1,11 +1,11 @@
-/** Files of all content types. Part of driver-conformance.ts. */
+/** Conformance tests for files of all content types. Part of driver-conformance.ts. */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FileContent, fileContents } from '@ryokan/api/schema/volume-id.ts';
 import { describe, expect, it } from 'vitest';
 import { type Bench, fails, fileNames, MiB } from './conformance-bench.ts';
 
-/** `at` gives the storage of the running check. */
+/** `getBench` returns the storage for the current test. */
 export function fileChecks(at: () => Bench): void {
   describe('files', () => {
     it('are taken in, shown and removed for each declared content', async () => {

@@ -1,11 +1,11 @@
-/** Images: making, naming, sizes. Part of driver-conformance.ts. */
+/** Conformance tests for allocating, naming and resizing images. Part of driver-conformance.ts. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { describe, expect, it } from 'vitest';
 import type { VolumeFormat } from '../driver.ts';
 import { type Bench, diskNumber, distinct, extensionOf, fails, MiB, nameLike } from './conformance-bench.ts';
 
-/** Whether QEMU can open volumes of the storage at all. */
+/** Returns true if QEMU can open the volume. */
 function isReachable({ driver }: Bench, volume: string): boolean {
   try {
     return driver.blockSource(volume) !== undefined;
@@ -14,7 +14,7 @@ function isReachable({ driver }: Bench, volume: string): boolean {
   }
 }
 
-/** `at` gives the storage of the running check. */
+/** `getBench` returns the storage for the current test. */
 export function imageChecks(at: () => Bench): void {
   describe('images', () => {
     it('are made, shown and removed in each declared format', async () => {
@@ -35,7 +35,7 @@ export function imageChecks(at: () => Bench): void {
     it('read as zeros and keep what is written', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
-      // What is handed out in full can hold somebody's old data.
+      // Thick-provisioned volumes may contain stale data.
       const isEmpty = bench.driver.capabilities.thin;
       if (isEmpty) expect(await bench.subject.peek(volume, 0)).toBe(0);
       await bench.subject.poke(volume, MiB, 0xab);

@@ -1,8 +1,11 @@
-/** Disks that a server offers, for drivers that cannot make any. Instead of the parts of driver-conformance.ts on images. */
+/**
+ * Conformance tests for drivers that expose a server's LUNs and cannot allocate disks. They replace the image
+ * tests of driver-conformance.ts.
+ */
 import { describe, expect, it } from 'vitest';
 import { type Bench, fails, MiB } from './conformance-bench.ts';
 
-/** `at` gives the storage of the running check, whose server offers two or more disks. */
+/** `getBench` returns the storage for the current test. Its server must export at least two LUNs. */
 export function lunChecks(at: () => Bench): void {
   describe('disks of a server', () => {
     it('are shown with their sizes, also to other processes and after a new activation', async () => {

@@ -1,9 +1,9 @@
-/** Snapshots and linked clones. Part of driver-conformance.ts. */
+/** Conformance tests for snapshots and linked clones. Part of driver-conformance.ts. */
 import { describe, expect, it } from 'vitest';
 import type { VolumeFormat } from '../driver.ts';
 import { type Bench, diskNumber, distinct, fails, MiB } from './conformance-bench.ts';
 
-/** Snapshots of the tree below with the first bytes of three blocks in each. */
+/** Expected first byte of three blocks in each snapshot of the tree that `makeTree` builds. */
 const tree = {
   root: [1, 0, 0],
   left: [2, 2, 0],
@@ -13,8 +13,9 @@ const tree = {
 };
 
 /**
- * root - left - left-2
- *      \ right - right-2 - (current, first block 9)
+ * Creates a volume with two snapshot branches:
+ * - root -> left -> left-2
+ * - root -> right -> right-2 -> current state, in which the first block holds 9
  */
 async function makeTree(bench: Bench, format: VolumeFormat): Promise<string> {
   const volume = await bench.allocate(100, format);
@@ -39,7 +40,7 @@ async function peekAll(bench: Bench, volume: string): Promise<number[]> {
   return found;
 }
 
-/** `at` gives the storage of the running check. */
+/** `getBench` returns the storage for the current test. */
 export function snapshotChecks(at: () => Bench): void {
   describe('snapshots', () => {
     it('are refused in formats that do not have them', async () => {

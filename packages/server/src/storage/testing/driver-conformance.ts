@@ -1,6 +1,7 @@
 /**
- * What every storage driver must do, as vitest checks: a driver's test calls `driverConformance` with a function that
- * makes a fresh, empty storage. What the driver does not declare in its capabilities must fail as 'unsupported'.
+ * Conformance suite that every storage driver must pass. A driver's test calls `driverConformance` with a
+ * function that creates a fresh, empty storage. Operations that the driver does not declare in its
+ * capabilities must fail with 'unsupported'.
  */
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,7 +19,10 @@ export { type ConformanceSubject, imageChecks, lunChecks };
 
 type Part = (at: () => Bench) => void;
 
-/** `parts`: those that a second way of setting up the same driver is worth; default all. */
+/**
+ * Registers the conformance tests for a driver. `parts` defaults to all of them. Pass a subset when testing a
+ * second configuration of the same driver.
+ */
 export function driverConformance(
   name: string,
   make: () => Promise<ConformanceSubject>,

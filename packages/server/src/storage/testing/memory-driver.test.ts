@@ -17,7 +17,7 @@ async function subject(options: MemoryOptions = {}): Promise<ConformanceSubject>
 
 describe('memory', () => {
   driverConformance('memory', () => subject());
-  // The suite itself must hold for a driver that can do next to nothing.
+  // The suite must also pass for a driver with minimal capabilities.
   driverConformance('memory, images only', () =>
     subject({
       capabilities: {

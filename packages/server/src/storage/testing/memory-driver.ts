@@ -1,7 +1,7 @@
 /**
- * A storage that keeps its volumes in memory: for tests of what stands on storages, and as the plainest statement of
- * what a driver does. Names are those of `dir`. Made with a MemoryBackend, two drivers share one backend like two
- * processes a folder.
+ * In-memory storage driver. It is used to test code built on storages and serves as the simplest reference
+ * implementation of a driver. Volume names follow the `dir` driver. Two drivers can share a `MemoryBackend`
+ * to simulate two processes that use the same directory.
  */
 import { readFile, rm, stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -41,7 +41,7 @@ import {
   takesDisk,
 } from '../images/image-names.ts';
 
-/** Blocks of 4 KiB by number; what is absent reads as zeros. */
+/** 4 KiB blocks by block number. Missing blocks read as zeros. */
 type Blocks = Map<number, Buffer>;
 const blockSize = 4096;
 
@@ -63,13 +63,13 @@ interface MemoryVolume {
 }
 
 export interface MemoryOptions {
-  /** Bytes that fit; default 100 GiB. */
+  /** Capacity in bytes. Defaults to 100 GiB. */
   readonly capacity?: number;
-  /** Narrows what the driver can do, to test callers and the conformance suite. */
+  /** Capability overrides, used to test callers and the conformance suite with a limited driver. */
   readonly capabilities?: Partial<StorageCapabilities>;
 }
 
-/** What several drivers can share. */
+/** Volume data that several drivers can share. */
 export class MemoryBackend {
   readonly volumes = new Map<string, MemoryVolume>();
   readonly capacity: number;
@@ -78,7 +78,7 @@ export class MemoryBackend {
     this.capacity = capacity;
   }
 
-  /** Bytes written; the key of an image is its own part of the name, without the base in front. */
+  /** Returns the number of bytes written to all volumes. */
   used(): number {
     let used = 0;
     for (const volume of this.volumes.values()) used += volume.blocks.size * blockSize;
@@ -86,7 +86,10 @@ export class MemoryBackend {
   }
 }
 
-/** For registries: each storage gets a backend of its own, which lives as long as the driver. */
+/**
+ * Creates a memory driver. By default it gets its own backend, which lives as long as the driver, so this
+ * function can be used in a driver registry.
+ */
 export function createMemoryDriver(
   config: StorageConfig,
   options: MemoryOptions = {},
@@ -256,7 +259,7 @@ export class MemoryDriver implements StorageDriver {
     return placed(added, options);
   }
 
-  /** The snapshot's blocks are its own, so a copy of their list is a clone that rests on nothing. */
+  /** Clones a snapshot by copying its block map. The snapshot owns its blocks, so the clone needs no base. */
   private cloneOfSnapshot(name: string, vmid: number, snapshot: string, options: LinkedCloneOptions): string {
     const volume = this.snapshotted(name, snapshot);
     if (!this.capabilities.snapshotClone.includes(volume.format)) {
@@ -304,12 +307,12 @@ export class MemoryDriver implements StorageDriver {
     return undefined;
   }
 
-  /** Stands in for a guest that writes: the block at `offset` (a multiple of 4 KiB) becomes full of `byte`. */
+  /** Simulates a guest write by filling the block at `offset` (a multiple of 4 KiB) with `byte`. */
   poke(name: string, offset: number, byte: number): void {
     this.writable(name).volume.blocks.set(offset / blockSize, Buffer.alloc(blockSize, byte));
   }
 
-  /** First byte at `offset`, as a guest would read it. */
+  /** Simulates a guest read and returns the byte at `offset`. */
   peek(name: string, offset: number): number {
     for (let at: MemoryVolume | undefined = this.find(name); at; at = at.parent) {
       const block = at.blocks.get(offset / blockSize);
@@ -403,7 +406,7 @@ export class MemoryDriver implements StorageDriver {
 
 const contentOf = (name: VolumeName): ContentType => (name.kind === 'image' ? 'images' : name.content);
 
-/** Under which a volume is kept: a clone's base is no part of it. */
+/** Returns the map key of a volume. For a linked clone, the key omits the base prefix. */
 const keyOf = (name: VolumeName): string =>
   name.kind === 'image' ? formatImageName(name) : `${name.content}/${name.file}`;
 

@@ -1,6 +1,7 @@
 /**
- * Subvolumes of btrfs, by the program `btrfs` (btrfs-progs 6.2 and newer): made, snapshotted, removed, limited.
- * Limits are those of quota groups: the bytes that a subvolume refers to, shared with others or not (btrfs-qgroup(8)).
+ * Creates, snapshots, deletes and limits btrfs subvolumes with the `btrfs` tool (btrfs-progs 6.2 or later).
+ * Limits use quota groups and apply to all bytes that a subvolume references, including shared ones
+ * (btrfs-qgroup(8)).
  */
 import { lstat, readdir, realpath, rename, rm, statfs } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
@@ -9,13 +10,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { ExecError, type RunResult, run } from '../../host/process/exec.ts';
 
-/** BTRFS_SUPER_MAGIC of linux/magic.h. */
+/** BTRFS_SUPER_MAGIC from linux/magic.h. */
 const fileSystemType = 0x9123683e;
 
-/** The root of every subvolume has this inode (BTRFS_FIRST_FREE_OBJECTID). */
+/** Inode number of every subvolume root (BTRFS_FIRST_FREE_OBJECTID). */
 const subvolumeInode = 256;
 
-/** What a subvolume takes and may take, in bytes; `limit` is 0 when there is none. */
+/** Usage and quota of a subvolume in bytes. A `limit` of 0 means unlimited. */
 export interface SubvolumeUsage {
   readonly used: number;
   readonly limit: number;
@@ -25,18 +26,18 @@ export async function isBtrfs(path: string): Promise<boolean> {
   return (await statfs(path)).type === fileSystemType;
 }
 
-/** False for all else, also for what is not there; a symbolic link is not followed. */
+/** Returns true if `path` exists and is a subvolume. Does not follow symlinks. */
 export async function isSubvolume(path: string): Promise<boolean> {
   const stats = await lstat(path).catch(() => undefined);
   return stats?.isDirectory() === true && stats.ino === subvolumeInode && (await isBtrfs(path));
 }
 
-/** `path` must not be there. */
+/** `path` must not exist. */
 export async function createSubvolume(path: string): Promise<void> {
   await btrfs(['subvolume', 'create', '--', path]);
 }
 
-/** `target` must not be there: the program would make the snapshot inside it. */
+/** `target` must not exist, or btrfs would create the snapshot inside it. */
 export async function snapshotSubvolume(
   source: string,
   target: string,
@@ -45,12 +46,15 @@ export async function snapshotSubvolume(
   await btrfs(['subvolume', 'snapshot', ...(readOnly ? ['-r'] : []), '--', source, target]);
 }
 
-/** Makes a subvolume that nobody has open read-only. */
+/** Marks a subvolume as read-only. It must not be in use. */
 export async function sealSubvolume(path: string): Promise<void> {
   await btrfs(['property', 'set', '-ts', path, 'ro', 'true']);
 }
 
-/** Removes a subvolume, those within it, and their quota groups, which older kernels (before 6.11) leave behind. */
+/**
+ * Deletes a subvolume and its nested subvolumes. Also destroys their quota groups, which kernels before 6.11
+ * leave behind.
+ */
 export async function deleteSubvolume(path: string): Promise<void> {
   const id = await subvolumeId(path);
   try {
@@ -65,8 +69,8 @@ export async function deleteSubvolume(path: string): Promise<void> {
 }
 
 /**
- * Removes a file or a folder, also one with subvolumes directly in it: removing those file by file would take long, and
- * fail where one is read-only.
+ * Removes a file or directory. Subvolumes directly inside it are deleted as a whole, because removing their
+ * files one by one is slow and fails if the subvolume is read-only.
  */
 export async function removeWithSubvolumes(path: string): Promise<void> {
   for (const name of await readdir(path).catch(() => [])) {
@@ -75,14 +79,14 @@ export async function removeWithSubvolumes(path: string): Promise<void> {
   await rm(path, { recursive: true, force: true });
 }
 
-/** Numbers rise with the time of creation and are never used twice. */
+/** Returns the subvolume's ID. IDs increase in creation order and are never reused. */
 export async function subvolumeId(path: string): Promise<number> {
   return Number((await btrfs(['inspect-internal', 'rootid', path])).stdout.trim());
 }
 
 /**
- * Limits a subvolume that has no limit or a smaller one; 0 leaves it as it is. A file system counts from its first limit
- * on. False when it cannot: the kernel or the file system has no quotas.
+ * Sets a quota on a subvolume that has no quota or a smaller one. Does nothing if `bytes` is 0. Enables
+ * quotas on the file system on first use. Returns false if the kernel or file system does not support quotas.
  */
 export async function limitSubvolume(path: string, bytes: number): Promise<boolean> {
   const limit = () => btrfs(['qgroup', 'limit', String(bytes), path]);
@@ -98,12 +102,14 @@ export async function limitSubvolume(path: string, bytes: number): Promise<boole
   return true;
 }
 
-/** What a subvolume takes; undefined while its file system counts nothing. */
+/** Returns a subvolume's usage, or undefined if quotas are disabled on its file system. */
 export async function usageOf(path: string): Promise<SubvolumeUsage | undefined> {
   return (await quotaGroups(path, ['-f']))?.[0]?.usage;
 }
 
-/** All subvolumes below `folder` at once, by absolute path; undefined while the file system counts nothing. */
+/**
+ * Returns the usage of all subvolumes under `folder` by absolute path, or undefined if quotas are disabled.
+ */
 export async function usagesBelow(folder: string): Promise<Map<string, SubvolumeUsage> | undefined> {
   const groups = await quotaGroups(folder, []);
   if (!groups) return undefined;
@@ -112,16 +118,16 @@ export async function usagesBelow(folder: string): Promise<Map<string, Subvolume
 }
 
 /**
- * Renames `from` to `to` unless that is taken; false then. A rename alone would replace an empty folder.
- * mv(1) asks the kernel not to replace (RENAME_NOREPLACE), and says by the exit code only since coreutils 9.2 that it
- * did not.
+ * Renames `from` to `to`, or returns false if `to` exists. A plain rename would replace an empty directory,
+ * so this uses mv(1), which passes RENAME_NOREPLACE. The outcome is checked with lstat because mv reports a
+ * skipped move in its exit code only since coreutils 9.2.
  */
 export async function renameNew(from: string, to: string): Promise<boolean> {
   await run('mv', ['--no-clobber', '--no-target-directory', '--', from, to], { okCodes: [0, 1] });
   return (await lstat(from).catch(() => undefined)) === undefined;
 }
 
-/** Puts `fresh` in the place of `path`; what was there, if anything was, is `old` then. */
+/** Moves `fresh` to `path`. An existing subvolume at `path` is first moved to `old`. */
 export async function replaceSubvolume(path: string, fresh: string, old: string): Promise<void> {
   const present = await isSubvolume(path);
   if (present) await rename(path, old);
@@ -133,7 +139,7 @@ export async function replaceSubvolume(path: string, fresh: string, old: string)
   }
 }
 
-/** Subvolumes directly within another one, by absolute path. */
+/** Returns the absolute paths of the subvolumes nested directly in `path`. */
 async function subvolumesBelow(path: string): Promise<string[]> {
   const { stdout } = await btrfs(['subvolume', 'list', '-o', path]);
   const paths = stdout.split('\n').flatMap((line) => / path (.+)$/.exec(line)?.[1] ?? []);
@@ -142,7 +148,10 @@ async function subvolumesBelow(path: string): Promise<string[]> {
   return paths.map(toNode);
 }
 
-/** Rows of `btrfs qgroup show`: `0/257  16384  16384  104857600  images/100/subvol-100-disk-0.subvol`. */
+/**
+ * Parses the output of `btrfs qgroup show`. Example row: `0/257 16384 16384 104857600
+ * images/100/subvol-100-disk-0.subvol`.
+ */
 async function quotaGroups(
   path: string,
   options: readonly string[],
@@ -159,7 +168,10 @@ async function quotaGroups(
   });
 }
 
-/** The program gives paths from the top of the file system; a mount may show only a part of that. */
+/**
+ * Returns a function that converts paths printed by btrfs to absolute paths on the node. btrfs prints paths
+ * relative to the file system root, but a mount may expose only a subtree.
+ */
 async function pathsOfNode(below: string): Promise<(path: string) => string> {
   const real = await realpath(below);
   const mounts = (await readMounts()).filter(({ point }) => !relative(point, real).startsWith('..'));

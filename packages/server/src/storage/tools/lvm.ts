@@ -1,4 +1,4 @@
-/** LVM's commands: reports as rows, errors in words. */
+/** Runs LVM commands, parses their reports into rows and translates their errors. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
@@ -6,16 +6,19 @@ import { runTool, type Tool } from '../../host/process/tools.ts';
 import { forgetLooks, lookUp } from '../../util/operation-cache.ts';
 
 /**
- * Volume groups inside guests' disks are none of the node's: such devices are not even looked at. Times are reported as
- * seconds since the epoch.
+ * LVM configuration overrides. The filter skips guest disk devices, whose volume groups do not belong to the
+ * node. Times are reported in seconds since the epoch.
  */
 const configuration =
   'devices { filter=["r|^/dev/zd|","r|^/dev/rbd|","r|^/dev/nbd|"] } report { time_format="%s" }';
 
-/** Runs `lvcreate`, `vgs` and so on. Rejects with RyokanError for what people can do something about. */
+/**
+ * Runs an LVM command such as `lvcreate` or `vgs`. Rejects with RyokanError for errors that the user can fix.
+ */
 export async function lvm(command: Tool, args: readonly string[], timeout = 120_000): Promise<string> {
   const isReport = /^(?:lv|vg|pv)s$/.test(command);
-  // Killed between two steps, a change would leave devices that are suspended: whoever touches them waits for ever.
+  // Run changes in their own process group. Killing one midway could leave devices suspended, and any access
+  // to them would then block forever.
   const options = { timeout, ownGroup: !isReport };
   const work = async () => (await runTool(command, ['--config', configuration, ...args], options)).stdout;
   try {
@@ -55,14 +58,14 @@ function explained(error: ExecError): unknown {
 
 type Row<Field extends string> = Readonly<Record<Field, string>>;
 
-/** Rows of `lvs`, `vgs` or `pvs` with these fields as text; sizes in bytes. */
+/** Returns the rows of `lvs`, `vgs` or `pvs` with the given fields as strings. Sizes are in bytes. */
 export async function lvmReport<Field extends string>(
   command: 'lvs' | 'vgs' | 'pvs',
   fields: readonly Field[],
   ...what: readonly string[]
 ): Promise<Row<Field>[]> {
   const format = ['--reportformat', 'json', '--units', 'b', '--nosuffix', '--options', fields.join(',')];
-  // A report waits for a change of the group that is under way.
+  // A report blocks while the volume group is being modified.
   return readReport<Field>(await lvm(command, [...format, ...what]));
 }
 

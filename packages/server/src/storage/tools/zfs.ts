@@ -1,4 +1,4 @@
-/** ZFS's commands: tables as rows, errors in words. */
+/** Runs ZFS commands, parses their tables into rows and translates their errors. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
@@ -6,7 +6,7 @@ import { runTool } from '../../host/process/tools.ts';
 import { forgetLooks, lookUp } from '../../util/operation-cache.ts';
 import { patience } from '../../util/timeout-factor.ts';
 
-/** Runs `zfs` or `zpool`. Rejects with RyokanError for what people can do something about. */
+/** Runs `zfs` or `zpool`. Rejects with RyokanError for errors that the user can fix. */
 export async function zfs(
   program: 'zfs' | 'zpool',
   args: readonly string[],
@@ -48,7 +48,10 @@ function explained(error: ExecError): unknown {
   return error;
 }
 
-/** Rows of `zfs list` or `zpool list` with these properties as text; sizes in bytes, `-` for what does not apply. */
+/**
+ * Returns the rows of `zfs list` or `zpool list` with the given properties as strings. Sizes are in bytes,
+ * and `-` means not applicable.
+ */
 export async function zfsRows<Field extends string>(
   program: 'zfs' | 'zpool',
   fields: readonly Field[],

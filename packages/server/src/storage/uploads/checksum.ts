@@ -1,4 +1,4 @@
-/** Checksums of files that came in. */
+/** Verifies checksums of uploaded and downloaded files. */
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -8,13 +8,13 @@ import { msg } from '@ryokan/api/text.ts';
 
 export type ChecksumAlgorithm = (typeof checksumAlgorithms)[number];
 
-/** What a file must have; `digest` in lower case hex. */
+/** Checksum that a file must match. `digest` is lowercase hex. */
 export interface ExpectedChecksum {
   readonly algorithm: ChecksumAlgorithm;
   readonly digest: string;
 }
 
-/** Hex digits of each algorithm's result. */
+/** Digest length of each algorithm in hex digits. */
 const digits: Readonly<Record<ChecksumAlgorithm, number>> = {
   md5: 32,
   sha1: 40,
@@ -24,7 +24,10 @@ const digits: Readonly<Record<ChecksumAlgorithm, number>> = {
   sha512: 128,
 };
 
-/** Reads the parameters of uploads and downloads. Throws ParameterError when the text cannot be such a checksum. */
+/**
+ * Parses the checksum parameters of an upload or download. Throws `ParameterError` if the checksum is
+ * malformed for the algorithm.
+ */
 export function expectedChecksum(params: {
   readonly checksum?: string;
   readonly 'checksum-algorithm'?: ChecksumAlgorithm;
@@ -46,7 +49,7 @@ export function startHash(expected: ExpectedChecksum): Hash {
   return createHash(expected.algorithm);
 }
 
-/** Throws 'failed' with both checksums when they differ. */
+/** Throws a 'failed' error that shows both checksums if they differ. */
 export function demandDigest(expected: ExpectedChecksum, actual: string): void {
   if (actual === expected.digest) return;
   throw new RyokanError(
@@ -60,11 +63,11 @@ export function demandDigest(expected: ExpectedChecksum, actual: string): void {
 
 export interface ChecksumOptions {
   readonly signal?: AbortSignal;
-  /** 0..1 */
+  /** Called with the fraction completed, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
 }
 
-/** Reads the whole file. Throws as demandDigest. */
+/** Hashes the whole file and throws a 'failed' error if the checksum does not match. */
 export async function demandChecksum(
   path: string,
   expected: ExpectedChecksum,

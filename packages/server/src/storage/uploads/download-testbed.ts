@@ -1,10 +1,10 @@
-/** A web server that behaves badly in all the ways that downloads must survive. For tests. */
+/** HTTP server for tests that simulates the failures that downloads must handle. */
 import { createHash } from 'node:crypto';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 
-/** Looks like an ISO image, so that no warning is in the way. */
+/** Test file with an ISO 9660 signature, so that it does not trigger a content warning. */
 export const file = Buffer.alloc(300 * 1024, 'x');
 file.write('CD001', 16 * 2048 + 1);
 export const sha256 = createHash('sha256').update(file).digest('hex');
@@ -57,7 +57,7 @@ const routes: Record<string, RequestListener> = {
 };
 
 export interface DownloadServer {
-  /** `http://127.0.0.1:<port>` */
+  /** Base URL in the form `http://127.0.0.1:<port>`. */
   readonly base: string;
   stop(): void;
 }

@@ -51,7 +51,7 @@ describe('download', () => {
     ['/silent.iso', /does not respond/],
     ['/mute.iso', /does not respond/],
   ])('refuses %s', async (path, text) => {
-    // A busy machine keeps the others waiting, too.
+    // Use a short timeout only for the timeout cases, because the others can be slow on a busy machine.
     const silence = /^\/(silent|mute)/.test(path) ? 200 : 10_000;
     await expect(fetchTo(path, { silence })).rejects.toThrow(text);
   });

@@ -1,4 +1,7 @@
-/** Fetches files over HTTP and HTTPS: bounded redirects, size and silence; certificates checked unless told otherwise. */
+/**
+ * Downloads files over HTTP and HTTPS with limits on redirects, size and idle time. Certificates are verified
+ * by default.
+ */
 import type { Hash } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { type IncomingMessage, request as requestHttp } from 'node:http';
@@ -13,29 +16,34 @@ import { readableSize } from '../images/image-names.ts';
 import { diskFull } from './staging.ts';
 
 export interface FetchOptions {
-  /** Default true. */
+  /** Defaults to true. */
   readonly verifyCertificates?: boolean;
   readonly signal?: AbortSignal;
-  /** Which addresses may be connected to, those of redirects included; default all. */
+  /**
+   * Restricts the addresses that may be contacted, including redirect targets. By default, any address is
+   * allowed.
+   */
   readonly reach?: Reach;
-  /** How long (ms) a server may be silent; default a minute. */
+  /** Idle timeout in ms. Defaults to one minute. */
   readonly silence?: number;
 }
 
 export interface DownloadOptions extends FetchOptions {
-  /** Path of the new file; it must not exist. */
+  /** Path of the file to create. It must not exist yet. */
   readonly target: string;
-  /** Bytes that may arrive. */
+  /** Maximum download size in bytes. */
   readonly maxBytes: number;
   readonly hash?: Hash;
-  /** Address after redirects, without password; size when the server says. */
+  /**
+   * Called with the final URL after redirects (without credentials) and the size, if the server reports it.
+   */
   readonly onStart?: (url: string, size: number | undefined) => void;
   readonly onProgress?: (done: number, size: number | undefined) => void;
 }
 
 export interface UrlMetadata {
   readonly filename?: string;
-  /** Bytes. */
+  /** Size in bytes. */
   readonly size?: number;
   readonly mimetype?: string;
 }
@@ -43,8 +51,8 @@ export interface UrlMetadata {
 const mostRedirects = 10;
 
 /**
- * Downloads to a new file; resolves to the number of bytes. Rejects with 'failed' for anything that the network or the
- * server did, with 'no-space' for too much. A part of the file may remain on failure; the caller removes it.
+ * Downloads a URL to a new file and returns its size in bytes. Rejects with 'failed' on network or server
+ * errors, and with 'no-space' if the file is too large. On failure, the caller must remove any partial file.
  */
 export async function download(url: string, options: DownloadOptions): Promise<number> {
   const { response, url: reached } = await openUrl(url, 'GET', options);
@@ -63,10 +71,13 @@ export async function download(url: string, options: DownloadOptions): Promise<n
   }
 }
 
-/** Asks for name, size and type without fetching the file. Rejects as download. */
+/**
+ * Returns the file name, size and MIME type of a URL without downloading it. Rejects with the same errors as
+ * `download`.
+ */
 export async function queryUrl(url: string, options: FetchOptions = {}): Promise<UrlMetadata> {
   const asked = await openUrl(url, 'HEAD', options).catch(async (error: unknown) => {
-    // Signed links are often good for GET only.
+    // Signed URLs are often valid only for GET.
     if (error instanceof BadStatus && [403, 405, 501].includes(error.status))
       return openUrl(url, 'GET', options);
     throw error;
@@ -83,7 +94,7 @@ export async function queryUrl(url: string, options: FetchOptions = {}): Promise
   };
 }
 
-/** Counts, hashes and stops what is too long. */
+/** Stream that counts and hashes the downloaded bytes and enforces the size limit. */
 class Meter extends Transform {
   done = 0;
 
@@ -126,7 +137,7 @@ class BadStatus extends RyokanError {
   }
 }
 
-/** Follows redirects to an answer with status 200. */
+/** Sends a request and follows redirects. Throws unless the final response has status 200. */
 async function openUrl(
   text: string,
   method: 'GET' | 'HEAD',
@@ -197,7 +208,7 @@ async function send(url: URL, method: 'GET' | 'HEAD', options: FetchOptions): Pr
 const unknownHost = msg('storage.serverUnknown')`the name of the server cannot be resolved`;
 const reasons: Readonly<Record<string, Text>> = {
   ECONNREFUSED: msg('storage.connectionRefused')`the server refuses connections`,
-  // Also when it ends inside the body.
+  // Also reported when the connection closes in the middle of the body.
   ECONNRESET: msg('storage.connectionClosed')`the server closed the connection`,
   ETIMEDOUT: msg('storage.serverTimeout')`the server does not respond`,
   ENOTFOUND: unknownHost,
@@ -231,7 +242,7 @@ function contentLength({ headers }: IncomingMessage): number | undefined {
   return Number.isSafeInteger(size) && size >= 0 ? size : undefined;
 }
 
-/** An address as it may stand in logs. */
+/** Returns the URL without credentials, so that it is safe to log. */
 export function withoutPassword(url: URL | string): string {
   try {
     const shown = new URL(url);
@@ -243,7 +254,10 @@ export function withoutPassword(url: URL | string): string {
   }
 }
 
-/** The name that a server gives a file (RFC 6266), else the last part of its address. */
+/**
+ * Returns the file name from the Content-Disposition header (RFC 6266), or otherwise the last segment of the
+ * URL path.
+ */
 function fileNameOf(disposition: string | undefined, url: URL): string | undefined {
   const encoded = /filename\*\s*=\s*(?:utf-8|iso-8859-1)'[^']*'([^;\s]+)/i.exec(disposition ?? '')?.[1];
   const plain = /filename\s*=\s*(?:"((?:\\.|[^"\\])*)"|([^;\s]+))/i.exec(disposition ?? '');

@@ -1,4 +1,4 @@
-/** Uploads and downloads: the checks before they begin and what their tasks do. */
+/** Preflight checks and tasks for uploads and downloads. */
 import { chown, lstat, realpath, rm, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
@@ -22,15 +22,16 @@ import { unpack } from './unpack.ts';
 export type UploadParams = ParamsOf<typeof storageUpload>;
 export type DownloadParams = Omit<ParamsOf<typeof storageDownload>, 'node'>;
 
-/** What this needs of the services. */
+/** Services needed for uploads and downloads. */
 export interface IncomingServices {
   readonly storage: StorageManager;
   readonly paths: DataPaths;
 }
 
 /**
- * Whether an upload may begin: content type, file name, checksum, name not taken, space for `length` bytes (undefined:
- * not known yet). With `tmpfilename` also whether that is a file in the spool.
+ * Validates an upload before it starts. Checks the content type, file name and checksum format, that the name
+ * is unused, and that `length` bytes fit (if the length is known). If `tmpfilename` is set, also checks that
+ * it is a file in the spool directory.
  */
 export async function checkUpload(
   { storage, paths }: IncomingServices,
@@ -53,7 +54,7 @@ export async function checkUpload(
   }
 }
 
-/** Whether a download may begin. */
+/** Validates a download before it starts. */
 export async function checkDownload({ storage }: IncomingServices, params: DownloadParams): Promise<void> {
   await checkTarget(storage, params);
 }
@@ -65,7 +66,7 @@ async function checkTarget(storage: StorageManager, params: UploadParams | Downl
   await demandUntaken(storage, formatVolumeId(params.storage, `${params.content}/${file}`));
 }
 
-/** Throws 'exists' when there is such a volume. */
+/** Throws 'exists' if the volume already exists. */
 export async function demandUntaken(storage: StorageManager, volid: string): Promise<void> {
   if (await volumeIfPresent(storage, volid)) {
     throw new RyokanError(
@@ -82,7 +83,10 @@ export async function volumeIfPresent(storage: StorageManager, volid: string): P
   });
 }
 
-/** The task of an upload: takes the received file out of the spool, checks it, makes it a volume. */
+/**
+ * Runs the upload task, which moves the received file out of the spool directory, verifies it and adds it as
+ * a volume.
+ */
 export async function receiveUpload(
   { storage, paths }: IncomingServices,
   params: UploadParams,
@@ -116,7 +120,7 @@ export async function receiveUpload(
   }
 }
 
-/** The task of a download. */
+/** Runs the download task. */
 export async function fetchUrl(
   { storage, paths }: IncomingServices,
   params: DownloadParams,
@@ -168,7 +172,10 @@ function logStart(task: TaskContext, asked: string, reached: string, size: numbe
   );
 }
 
-/** The last steps of both: what kind of file it is, and its place in the storage. */
+/**
+ * Checks the file type and adds the file to the storage. This is the final step of both uploads and
+ * downloads.
+ */
 async function takeIn(
   storage: StorageManager,
   params: UploadParams | DownloadParams,
@@ -178,7 +185,7 @@ async function takeIn(
   const { content } = params;
   const file = uploadFileName(content, params.filename);
   if (content === 'import') {
-    // Received by the gateway's user; the sandbox in which it is looked at reads what belongs to root.
+    // Uploaded files are owned by the gateway user, but the inspection sandbox reads files owned by root.
     if (process.getuid?.() === 0) await chown(staged, 0, 0);
     await demandImportable(file, staged, task);
   }
@@ -192,7 +199,10 @@ async function takeIn(
   task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
 }
 
-/** Beside the later volume where the storage allows it, so that the last step is a rename; else in the spool. */
+/**
+ * Returns a staging path. It is in the volume's final directory if the storage allows, so that the last step
+ * is a rename. Otherwise it is in the spool directory.
+ */
 export async function newStagingPath(
   storage: StorageManager,
   paths: DataPaths,
@@ -202,7 +212,10 @@ export async function newStagingPath(
   return stagingPath((await driver.stagingFolder(params.content)) ?? paths.spool);
 }
 
-/** The path of a received file. Throws 'forbidden' for anything that does not stand in the spool itself. */
+/**
+ * Returns the path of an uploaded file. Throws 'forbidden' unless it is a regular file directly in the spool
+ * directory.
+ */
 async function spooledFile(paths: DataPaths, given: string): Promise<string> {
   const refused = new RyokanError(
     'forbidden',

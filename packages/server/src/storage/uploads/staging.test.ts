@@ -14,7 +14,8 @@ test('a copy has every byte, however fast the first ones are read', async () => 
   const source = join(folder, 'source');
   const bytes = Buffer.from('content');
   await writeFile(source, bytes);
-  // The first chunk once got lost when it was read before the target was open: in one copy out of fifty.
+  // Repeat to expose a race that loses the first chunk if it is read before the target is open. It would
+  // affect about one copy in fifty.
   for (let i = 0; i < 300; i++) {
     const target = join(folder, `target-${i}`);
     const progress: number[] = [];

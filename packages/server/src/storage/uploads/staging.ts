@@ -1,6 +1,6 @@
 /**
- * Files on their way in. They stand in a folder that only root may change, under a name that is no volume yet, until
- * they are whole and checked; then a driver adopts them.
+ * Stages incoming files. Until a file is complete and verified, it stays in a directory that only root can
+ * write to, under a name that is not a valid volume name. A driver then adopts it.
  */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -12,18 +12,21 @@ import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 import { removeWithSubvolumes } from '../tools/btrfs.ts';
 
-/** Beginning of the names of unfinished files; names with a dot in front are never volumes. */
+/** File name prefix of incomplete files. A name that starts with a dot is never a volume. */
 export const stagingPrefix = '.staging-';
 
-/** Unfinished files untouched for so long (ms) belong to nobody: no pause between two writes takes as long. */
+/**
+ * An incomplete file is considered abandoned after this long without a write. No active transfer pauses that
+ * long.
+ */
 const staleAfter = 24 * 3600 * 1000;
 
-/** A new name for an unfinished file in `folder`; `ending` is kept at its end. */
+/** Returns a unique path for an incomplete file in `folder`, with `ending` as its suffix. */
 export function stagingPath(folder: string, ending = ''): string {
   return join(folder, `${stagingPrefix}${randomBytes(8).toString('hex')}${ending}`);
 }
 
-/** Removes unfinished files that a power cut or a kill left in `folder` long ago. */
+/** Removes stale incomplete files that a power failure or a killed process left in `folder`. */
 export async function removeStale(folder: string, now = Date.now()): Promise<void> {
   const names = await readdir(folder).catch(() => []);
   for (const name of names) {
@@ -36,14 +39,15 @@ export async function removeStale(folder: string, now = Date.now()): Promise<voi
 
 export interface TakeOptions {
   readonly signal?: AbortSignal;
-  /** 0..1, while a copy is needed. */
+  /** Reports progress from 0 to 1. Only called if the file has to be copied. */
   readonly onProgress?: (fraction: number) => void;
 }
 
 /**
- * Moves a file to the new name `target`, or copies it from another file system. True when it was moved; a copied source
- * stays. Rejects with 'forbidden' when what arrived is no ordinary file: in a folder that is not root's own, it could
- * be a link, or a second name of a file elsewhere.
+ * Moves a file to `target`, or copies it if it is on another file system. Returns true if the file was moved.
+ * A copy leaves the source in place. Rejects with 'forbidden' if the result is not a regular file with a
+ * single link, because in a directory not owned by root the source could be a symlink or a hard link to
+ * another file.
  */
 export async function takeFile(source: string, target: string, options: TakeOptions = {}): Promise<boolean> {
   const moved = await moveOrCopy(source, target, options);
@@ -70,7 +74,7 @@ async function moveOrCopy(source: string, target: string, options: TakeOptions):
   }
 }
 
-/** Copies a regular file to a new name, never through a link. */
+/** Copies a regular file to a new path without following symlinks. */
 export async function copyFile(source: string, target: string, options: TakeOptions = {}): Promise<void> {
   const from = await open(source, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
@@ -78,7 +82,8 @@ export async function copyFile(source: string, target: string, options: TakeOpti
     const output = (await open(target, 'wx', 0o600)).createWriteStream();
     const input = from.createReadStream({ highWaterMark: 1024 * 1024, autoClose: false });
     let done = 0;
-    // Adding a listener starts the stream: nothing may be awaited before the pipeline is there to take what comes.
+    // Adding a 'data' listener starts the stream. Do not await anything before the pipeline is set up, or
+    // chunks are lost.
     input.on('data', (chunk) => {
       done += chunk.length;
       options.onProgress?.(size === 0 ? 1 : done / size);
@@ -89,7 +94,7 @@ export async function copyFile(source: string, target: string, options: TakeOpti
   }
 }
 
-/** The error for a full disk, when `error` says so. */
+/** Returns a 'no-space' error if `error` indicates a full disk, otherwise undefined. */
 export function diskFull(error: unknown): RyokanError | undefined {
   const full = ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(errorCode(error));
   return full

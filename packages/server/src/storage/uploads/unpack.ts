@@ -1,4 +1,4 @@
-/** Unpacks a compressed file, with a limit to what may come out of it. */
+/** Decompresses a file, with a limit on the output size. */
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { Transform, type TransformCallback } from 'node:stream';
@@ -12,12 +12,12 @@ import { readableSize } from '../images/image-names.ts';
 export type Compression = 'gz' | 'bz2' | 'lzo' | 'zst';
 
 export interface UnpackOptions {
-  /** Bytes that may come out. */
+  /** Maximum size of the decompressed output. */
   readonly maxBytes: number;
   readonly signal?: AbortSignal;
 }
 
-/** Writes what is in `source` to the new file `target`. Rejects with 'no-space' or 'failed'. */
+/** Decompresses `source` into the new file `target`. Rejects with 'no-space' or 'failed'. */
 export async function unpack(
   compression: Compression,
   source: string,
@@ -57,7 +57,9 @@ class Limit extends Transform {
 
 const tools = { bz2: 'bzip2', lzo: 'lzop', zst: 'zstd' } as const;
 
-/** The kernel ends a program that writes past its file size limit (SIGXFSZ). */
+/**
+ * Enforces the size limit with an rlimit, so the kernel kills the tool with SIGXFSZ if it writes too much.
+ */
 async function unpackWithTool(
   compression: keyof typeof tools,
   source: string,
@@ -65,7 +67,7 @@ async function unpackWithTool(
   { maxBytes, signal }: UnpackOptions,
 ): Promise<void> {
   const tool = tools[compression];
-  // bzip2 has no option for the target: it drops the ending of the source.
+  // bzip2 has no option for the output file. It strips the extension from the source name.
   const args = compression === 'bz2' ? ['-dk', source] : ['-d', '-q', '-o', target, source];
   if (compression === 'bz2' && source !== `${target}.bz2`)
     throw new Error('source must be the target with .bz2');

@@ -5,7 +5,7 @@ import { allValuesOf } from './attribute-values.ts';
 const dn = 'CN=Staff,DC=corp,DC=example';
 const members = Array.from({ length: 3200 }, (_, n) => `CN=u${n},DC=corp,DC=example`);
 
-/** The answer of an Active Directory to a question for `member;range=<first>-*`. */
+/** Builds Active Directory's response to a query for `member;range=<first>-*`. */
 function part(first: number, given = members): Entry {
   const values = given.slice(first, first + 1500);
   const last = first + values.length >= given.length ? '*' : first + values.length - 1;

@@ -1,13 +1,17 @@
 /**
- * Values of attributes. Active Directory gives out at most 1,500 values of one at a time: `member` comes as
- * `member;range=0-1499`, and the rest has to be asked for, until a range ends with `*` (MS-ADTS 3.1.1.3.1.3.3).
+ * Reads LDAP attribute values. Active Directory returns at most 1,500 values of an attribute per response. It
+ * sends `member` as `member;range=0-1499`, and the client must request further ranges until one ends with `*`
+ * (MS-ADTS 3.1.1.3.1.3.3).
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Entry } from 'ldapts';
 import type { DirectoryConnection } from './connection.ts';
 
-/** The values that are in the entry itself. Names of attributes do not differ by case. */
+/**
+ * Returns the values contained in the entry, without fetching further ranges. Attribute names are
+ * case-insensitive.
+ */
 export function valuesOf(entry: Entry, attribute: string): string[] {
   const wanted = attribute.toLowerCase();
   const key = Object.keys(entry).find((name) => name !== 'dn' && name.toLowerCase() === wanted);
@@ -16,7 +20,10 @@ export function valuesOf(entry: Entry, attribute: string): string[] {
 
 export const firstOf = (entry: Entry, attribute: string): string | undefined => valuesOf(entry, attribute)[0];
 
-/** All values, asking for further ranges. Throws RyokanError 'failed' when the directory does not give the rest. */
+/**
+ * Returns all values, fetching further ranges as needed. Throws RyokanError 'failed' if the server does not
+ * return the remaining ranges.
+ */
 export async function allValuesOf(
   { client, url }: Pick<DirectoryConnection, 'client' | 'url'>,
   entry: Entry,
@@ -46,7 +53,7 @@ export async function allValuesOf(
 
 interface Range {
   readonly first: number;
-  /** Undefined: there are no more. */
+  /** Index of the last value, or undefined for the final range. */
   readonly last: number | undefined;
   readonly values: readonly string[];
 }

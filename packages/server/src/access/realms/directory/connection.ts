@@ -1,4 +1,4 @@
-/** Connections to a directory: the second server when the first does not answer, TLS, time limits, the bind of bind_dn. */
+/** Opens LDAP connections. Handles failover to the second server, TLS, timeouts and binding as bind_dn. */
 import { connect as connectTcp, isIP } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, type SecureVersion } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -10,21 +10,21 @@ import { explainDirectory } from './explain.ts';
 import { type DirectorySettings, serverUrl } from './settings.ts';
 
 export interface DirectoryLimits {
-  /** Milliseconds for a connection to be made, TLS included, for each server. */
+  /** Connection timeout per server in ms, including the TLS handshake. */
   readonly connect: number;
-  /** Milliseconds for one answer. */
+  /** Timeout for each response in ms. */
   readonly answer: number;
 }
 
 export interface DirectoryConnection {
   readonly client: Client;
-  /** The server that answered: `ldaps://ldap.example:636`. */
+  /** URL of the connected server, such as `ldaps://ldap.example:636`. */
   readonly url: string;
 }
 
 /**
- * Opens a connection, lets `work` use it and closes it. Throws RyokanError 'failed' that names each server and what to
- * do about it; what `work` throws is passed on.
+ * Opens a connection, runs `work` and closes the connection. If no server is reachable, throws RyokanError
+ * 'failed' with the cause and a suggested fix for each server. Errors from `work` propagate unchanged.
  */
 export async function withDirectory<T>(
   settings: DirectorySettings,
@@ -40,14 +40,14 @@ export async function withDirectory<T>(
   }
 }
 
-/** Logs in as bind_dn, or stays anonymous without one. Throws RyokanError 'failed'. */
+/** Binds as bind_dn, or stays anonymous if it is not set. Throws RyokanError 'failed' if the bind fails. */
 export async function bindService(
   { client, url }: DirectoryConnection,
   settings: DirectorySettings,
 ): Promise<void> {
   const { realm, bindDn, password = '' } = settings;
   if (bindDn === undefined) return;
-  // A bind without a password succeeds with the rights of nobody, and the search after it finds nothing.
+  // A bind with an empty password succeeds as an anonymous bind, and later searches would find nothing.
   if (password === '') {
     throw new RyokanError(
       'failed',
@@ -61,7 +61,7 @@ export async function bindService(
   }
 }
 
-/** An error of a directory as RyokanError 'failed'; what is one already stays as it is. */
+/** Wraps an LDAP error in RyokanError 'failed'. A RyokanError is returned unchanged. */
 export function directoryError({ realm }: DirectorySettings, url: string, error: unknown): RyokanError {
   if (error instanceof RyokanError) return error;
   return new RyokanError('failed', msg('access.ofRealm')`realm '${realm}': ${explainDirectory(url, error)}`, {
@@ -103,7 +103,8 @@ async function open(
   const reached = reachOptions(server, settings.reach);
   const own = tls && { ...tls, ...reached, host: server, ...(isIP(server) ? {} : { servername: server }) };
   const connectPlain = (port: number, host: string) => connectTcp({ port, host, ...reached });
-  // The client would connect again by itself, without StartTLS, and send the next password in the open.
+  // Allow only one connection. The client would otherwise reconnect automatically without StartTLS and send
+  // the next password in cleartext.
   const client = new Client({
     url,
     timeout: limits.answer,
@@ -121,7 +122,10 @@ async function open(
   }
 }
 
-/** The client connects with its first request: StartTLS, or a look at the root of the directory, which everybody may. */
+/**
+ * Forces the client to connect, which it does lazily on its first request. Sends StartTLS or reads the root
+ * DSE, which needs no authentication.
+ */
 async function establish(
   client: Client,
   mode: DirectorySettings['mode'],
@@ -134,7 +138,7 @@ async function establish(
       .catch(unlessAnswered);
 }
 
-/** A server that refuses the look has answered all the same. */
+/** Ignores LDAP result errors, because a rejected search still proves that the server is reachable. */
 function unlessAnswered(error: unknown): void {
   if (error instanceof Error && 'code' in error && typeof error.code === 'number') return;
   throw error;
@@ -149,7 +153,7 @@ function once<F extends (...args: never[]) => unknown>(connect: F): F {
   }) as F;
 }
 
-/** Rejects with ETIMEDOUT when `work` takes longer. */
+/** Rejects with ETIMEDOUT if `work` does not finish in time. */
 async function within<T>(milliseconds: number, work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const limit = new Promise<never>((_, reject) => {

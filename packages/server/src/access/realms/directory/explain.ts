@@ -1,10 +1,10 @@
-/** What went wrong with a directory, in words that say what to do. */
+/** Translates LDAP and network errors into messages that suggest a fix. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { ResultCodeError } from 'ldapts';
 import { errorCode } from '../../../host/files.ts';
 
-/** Codes of OpenSSL for chains of certificates that lead to no known authority. */
+/** OpenSSL error codes for certificate chains that do not lead to a trusted CA. */
 const untrusted = new Set([
   'SELF_SIGNED_CERT_IN_CHAIN',
   'DEPTH_ZERO_SELF_SIGNED_CERT',
@@ -40,7 +40,7 @@ const networkTexts: Readonly<Record<string, Text>> = {
   CERT_HAS_EXPIRED: msg('access.directoryCertificateExpired')`has an expired certificate. Renew it`,
 };
 
-/** Result codes of LDAP, RFC 4511 appendix A. */
+/** Messages for LDAP result codes (RFC 4511, appendix A). */
 const resultTexts: Readonly<Record<number, Text>> = {
   1: msg('access.directoryNeedsLogin')`requires a login. Set bind_dn and password`,
   4: msg(
@@ -67,7 +67,7 @@ const resultTexts: Readonly<Record<number, Text>> = {
 
 const about = (url: string, problem: Text): Text => msg('access.directoryProblem')`${url} ${problem}`;
 
-/** `<url> refuses connections. …`. */
+/** Returns a message such as `<url> refuses connections. …` for the error. */
 export function explainDirectory(url: string, error: unknown): Text {
   if (error instanceof ResultCodeError) {
     const known = resultTexts[error.code];
@@ -91,7 +91,7 @@ export function explainDirectory(url: string, error: unknown): Text {
   return msg('access.directoryOther')`${url}: ${textOf(error)}`;
 }
 
-/** Why an Active Directory refuses a login: the `data` code in its text. */
+/** Reasons for a rejected Active Directory login, keyed by the `data` code in the error message. */
 const activeDirectoryReasons: Readonly<Record<string, string>> = {
   '525': 'unknown user',
   '52e': 'wrong password',
@@ -104,7 +104,7 @@ const activeDirectoryReasons: Readonly<Record<string, string>> = {
   '775': 'account locked in the directory',
 };
 
-/** The reason of a refused login, for the log. */
+/** Returns the reason why a login was rejected, for logging. */
 export function refusalReason(error: Error): string {
   const code = /\bdata ([0-9a-f]{3}),/i.exec(error.message)?.[1]?.toLowerCase();
   return (code && activeDirectoryReasons[code]) || 'wrong password';

@@ -1,4 +1,7 @@
-/** Logins by a directory: search the user as bind_dn, then try the password as that user. */
+/**
+ * Authenticates users against LDAP or Active Directory. For LDAP, searches for the user as bind_dn, then
+ * binds as that user to check the password.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,12 +15,18 @@ import { refusalReason } from './explain.ts';
 import { searchBase } from './read.ts';
 import { type DirectorySettings, directorySettings } from './settings.ts';
 
-/** Two servers that do not answer still leave time for a client that waits 15 s. Milliseconds. */
+/**
+ * Timeouts in ms. They are short enough that a client with a 15 s timeout still gets a response when both
+ * servers are down.
+ */
 const limits = { connect: 4000, answer: 6000 } as const;
-/** Connections at a time; the rest waits. */
+/** Limits concurrent connections. Further logins are queued. */
 const concurrency = new ConcurrencyLimit(8, 64);
 
-/** Throws RyokanError 'failed' without details, which are in its cause: the client is not logged in. */
+/**
+ * Checks a password using the realm's stored settings. On error, throws RyokanError 'failed' with the details
+ * only in `cause`, because the client is not authenticated.
+ */
 export async function checkStoredDirectory(
   store: ConfigStore,
   config: RealmConfig,
@@ -38,13 +47,14 @@ export async function checkStoredDirectory(
   }
 }
 
-/** Throws RyokanError 'failed' when the directory cannot be asked. */
+/** Throws RyokanError 'failed' if the directory cannot be queried. */
 export async function checkDirectoryPassword(
   settings: DirectorySettings,
   name: string,
   password: string,
 ): Promise<Verdict> {
-  // RFC 4513 5.1.2: a bind with a name and no password succeeds, as nobody. It would let everybody in.
+  // A bind with a name and an empty password succeeds as an anonymous bind (RFC 4513, 5.1.2), which would let
+  // anyone log in.
   if (password === '' || password.includes('\0')) return refuse('no possible password');
   if (name === '' || name.includes('\0')) return refuse('no possible name');
   return concurrency.run(() =>
@@ -60,7 +70,7 @@ const refuse = (refusal: string): Verdict => ({ ok: false, refusal });
 const ambiguous = ({ userAttr }: DirectorySettings): Verdict =>
   refuse(`several entries of the directory have this ${userAttr}`);
 
-/** What an Active Directory takes in place of a DN: `ann@corp.example`. */
+/** Returns the user principal name (`ann@corp.example`), which Active Directory accepts instead of a DN. */
 const principal = ({ domain = '' }: DirectorySettings, name: string): string =>
   name.includes('@') ? name : `${name}@${domain}`;
 
@@ -72,7 +82,7 @@ async function searchAndBind(
 ): Promise<Verdict> {
   await bindService(connection, settings);
   const { client, url } = connection;
-  // A filter as an object: whatever the name is, it stays a value.
+  // Build the filter as an object so that the name cannot inject filter syntax.
   const filter = new EqualityFilter({ attribute: settings.userAttr, value: name });
   let dns: string[];
   try {

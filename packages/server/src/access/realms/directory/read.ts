@@ -1,4 +1,4 @@
-/** Reads users and groups of a directory, page by page and to the end, or not at all. */
+/** Reads a directory's users and groups with paged searches. Never returns a partial result. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Entry, type Filter, FilterParser } from 'ldapts';
@@ -11,35 +11,38 @@ export interface DirectoryUser {
   readonly dn: string;
   /** The value of user_attr. */
   readonly name: string;
-  /** What sync_attributes name and the directory has. */
+  /** Values of the properties listed in sync_attributes, where the entry has them. */
   readonly properties: ReadonlyMap<SyncedProperty, string>;
 }
 
 export interface DirectoryGroup {
   readonly name: string;
-  /** DNs of members, and names of members (memberUid). */
+  /** Members are listed by DN (`memberDns`) or by name (`memberNames`, from memberUid). */
   readonly memberDns: readonly string[];
   readonly memberNames: readonly string[];
 }
 
 export interface DirectoryContent {
-  /** The server that answered. */
+  /** URL of the server that was queried. */
   readonly url: string;
   readonly users: readonly DirectoryUser[];
   readonly groups: readonly DirectoryGroup[];
-  /** What was left out and why. */
+  /** Describes which entries were skipped and why. */
   readonly warnings: readonly AnyText[];
 }
 
-/** Milliseconds. A page of a large directory may take its time. */
+/** Timeouts in ms. A page from a large directory can be slow to arrive. */
 const limits = { connect: 10_000, answer: 120_000 } as const;
-/** Servers give out at most 1000 entries at a time (Active Directory) or 500 (OpenLDAP) without paging. */
+/** Without paging, Active Directory returns at most 1000 entries and OpenLDAP at most 500. */
 const pageSize = 500;
-/** More than this is no directory of people who log in to a virtualization platform, but a wrong base_dn. */
+/** Maximum number of entries per search. A larger result almost certainly means that base_dn is wrong. */
 const maxEntries = 200_000;
 const memberAttributes = ['member', 'uniqueMember', 'memberUid'] as const;
 
-/** Users always (members are told by DN), groups when asked for. Throws RyokanError 'failed'. */
+/**
+ * Reads all users and, if requested, all groups. Users are always needed because groups list their members by
+ * DN. Throws RyokanError 'failed' on error.
+ */
 export function readDirectory(
   settings: DirectorySettings,
   want: { readonly groups: boolean; readonly signal?: AbortSignal },
@@ -54,7 +57,9 @@ export function readDirectory(
   });
 }
 
-/** Can the directory be reached, bound to and searched with these settings? Throws RyokanError 'failed' when not. */
+/**
+ * Tests that connecting, binding and searching work with these settings. Throws RyokanError 'failed' if not.
+ */
 export function checkDirectory(settings: DirectorySettings): Promise<void> {
   return withDirectory(settings, { ...limits, answer: 15_000 }, async (connection) => {
     await bindService(connection, settings);
@@ -67,7 +72,10 @@ export function checkDirectory(settings: DirectorySettings): Promise<void> {
   });
 }
 
-/** base_dn; without one the root that an Active Directory tells. Throws RyokanError 'failed'. */
+/**
+ * Returns base_dn or, if it is not set, the default naming context that Active Directory reports. Throws
+ * RyokanError 'failed' if there is neither.
+ */
 export async function searchBase(
   { client }: DirectoryConnection,
   { baseDn, realm }: DirectorySettings,
@@ -120,7 +128,8 @@ async function readGroups(
   const found: Entry[] = [];
   for await (const entry of entries(connection, groupDn ?? base, filter, attributes, signal))
     found.push(entry);
-  // Questions for the rest of long lists come after the pages, which some servers keep for one search at a time.
+  // Fetch the remaining ranges of long member lists only after the paged search has finished. Some servers
+  // keep paging state for only one search at a time.
   for (const entry of found) {
     const name = (groupNameAttr && firstOf(entry, groupNameAttr)) || firstValueOfDn(entry.dn);
     const values = (attribute: (typeof memberAttributes)[number]) =>
@@ -155,7 +164,10 @@ async function* entries(
   }
 }
 
-/** One of the classes, and the filter of the realm. Throws RyokanError 'failed' for a filter that is none. */
+/**
+ * Builds a filter that matches any of the object classes and also the realm's filter. Throws RyokanError
+ * 'failed' if the filter is invalid.
+ */
 function filterOf(
   { realm }: DirectorySettings,
   setting: string,
@@ -188,7 +200,10 @@ function propertiesOf(entry: Entry, settings: DirectorySettings): ReadonlyMap<Sy
   return found;
 }
 
-/** `staff` of `cn=staff,ou=groups,dc=corp`; escaped characters (RFC 4514) as they are meant. */
+/**
+ * Returns the first value of a DN, unescaped per RFC 4514. For example, `cn=staff,ou=groups,dc=corp` yields
+ * `staff`.
+ */
 export function firstValueOfDn(dn: string): string {
   const value = /^[^=]+=((?:\\.|[^,+\\])*)/.exec(dn)?.[1] ?? '';
   return value.replace(/\\([0-9a-fA-F]{2}|.)/g, (_, code: string) =>

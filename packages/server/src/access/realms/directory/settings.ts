@@ -1,4 +1,4 @@
-/** The settings of a directory realm (types ldap and ad), read and with the defaults of Proxmox VE. */
+/** Parses the settings of ldap and ad realms and applies the Proxmox VE defaults. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,30 +7,30 @@ import { type RealmConfig, realmReach } from '../realm-config.ts';
 
 export interface DirectorySettings {
   readonly realm: string;
-  /** Where the node connects to for this realm. */
+  /** Addresses that the node may connect to for this realm. */
   readonly reach: Reach;
   readonly type: 'ldap' | 'ad';
-  /** One or two, in the order in which they are asked. */
+  /** One or two servers, in failover order. */
   readonly servers: readonly string[];
   readonly port: number;
   readonly mode: 'ldap' | 'ldaps' | 'ldap+starttls';
   readonly verify: boolean;
-  /** File or folder on the node. */
+  /** CA certificate file or directory on the node. */
   readonly capath: string;
   readonly cert: string | undefined;
   readonly certkey: string | undefined;
   readonly sslversion: string | undefined;
-  /** May be empty for an Active Directory, which tells its own. */
+  /** May be empty for Active Directory, which reports its own base DN. */
   readonly baseDn: string;
   readonly userAttr: string;
   readonly domain: string | undefined;
   readonly bindDn: string | undefined;
-  /** Of bindDn. */
+  /** Password for `bindDn`. */
   readonly password: string | undefined;
   readonly caseSensitive: boolean;
   readonly filter: string | undefined;
   readonly userClasses: readonly string[];
-  /** Property of a user to attribute of the directory. */
+  /** Maps user properties to LDAP attributes. */
   readonly attributes: ReadonlyMap<SyncedProperty, string>;
   readonly groupDn: string | undefined;
   readonly groupNameAttr: string | undefined;
@@ -38,7 +38,7 @@ export interface DirectorySettings {
   readonly groupClasses: readonly string[];
 }
 
-/** What sync_attributes can fill. */
+/** User properties that sync_attributes can set. */
 export const syncedProperties = [
   ...(['enable', 'expire', 'firstname', 'lastname', 'email', 'comment', 'keys'] as const),
 ] as const;
@@ -46,7 +46,10 @@ export type SyncedProperty = (typeof syncedProperties)[number];
 
 const defaultPorts = { ldap: 389, 'ldap+starttls': 389, ldaps: 636 } as const;
 
-/** Throws RyokanError 'unsupported' for a realm that is no directory, 'failed' for settings that make no sense. */
+/**
+ * Throws RyokanError 'unsupported' if the realm is not of type ldap or ad, or 'failed' if its settings are
+ * invalid.
+ */
 export function directorySettings(config: RealmConfig, password: string | undefined): DirectorySettings {
   const { realm, type, options } = config;
   if (type !== 'ldap' && type !== 'ad') {
@@ -93,7 +96,7 @@ function modeOf(options: ReadonlyMap<string, string>): DirectorySettings['mode']
   return mode === 'ldaps' || mode === 'ldap+starttls' ? mode : 'ldap';
 }
 
-/** Reads `email=mail,firstname=givenName`. */
+/** Parses a sync_attributes value such as `email=mail,firstname=givenName`. */
 export function readAttributes(realm: string, text = ''): ReadonlyMap<SyncedProperty, string> {
   const pairs = text
     .split(',')
@@ -115,7 +118,7 @@ export function readAttributes(realm: string, text = ''): ReadonlyMap<SyncedProp
   return found;
 }
 
-/** `ldaps://ldap.example:636`, for texts. */
+/** Returns a server URL such as `ldaps://ldap.example:636`. */
 export function serverUrl({ mode, port }: DirectorySettings, server: string): string {
   const host = server.includes(':') ? `[${server}]` : server;
   return `${mode === 'ldaps' ? 'ldaps' : 'ldap'}://${host}:${port}`;

@@ -52,7 +52,7 @@ describe('what a sync does with users and groups that have left the directory', 
       users: ['ann@corp'],
       rules: everyRule,
     });
-    // Told to remove the rules as well later on, it finds them without the entries.
+    // A later sync that also removes ACL rules finds them even though the users and groups are gone.
     const later = await sync(store, { entries: true, acl: true });
     expect(later.actions).toEqual(['remove-acl gone@corp', 'remove-acl staff-corp']);
     expect(later.rules).toEqual([]);

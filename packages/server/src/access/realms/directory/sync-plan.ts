@@ -1,4 +1,7 @@
-/** What a sync changes in users and groups: pure, so that a preview and the real thing are the same. */
+/**
+ * Computes the changes that a directory sync makes to users and groups. The code does no I/O, so a preview
+ * and a real sync produce the same result.
+ */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { AccessState } from '../../access-documents.ts';
@@ -11,12 +14,15 @@ import { type SyncedProperty, syncedProperties } from './settings.ts';
 export interface SyncOptions {
   readonly scope: 'users' | 'groups' | 'both';
   readonly enableNew: boolean;
-  /** What of users and groups that have vanished from the directory goes. */
+  /**
+   * Whether to remove users and groups that are no longer in the directory (`removeEntries`) and their ACL
+   * rules (`removeAcl`).
+   */
   readonly removeEntries: boolean;
   readonly removeAcl: boolean;
-  /** Properties that the directory does not give are cleared. */
+  /** Whether to clear user properties that the directory does not provide. */
   readonly removeProperties: boolean;
-  /** All realms: the group `x-a-corp` belongs to a-corp, not to corp. */
+  /** Names of all realms. Needed to tell that group `x-a-corp` belongs to realm a-corp, not to corp. */
   readonly realms: readonly string[];
 }
 
@@ -24,7 +30,7 @@ export interface SyncChange {
   readonly kind: 'user' | 'group';
   readonly action: 'create' | 'update' | 'remove' | 'remove-acl';
   readonly id: string;
-  /** Which properties change, or how many members come and go. */
+  /** Names of the changed properties, or the number of members added and removed. */
   readonly detail?: string;
 }
 
@@ -33,7 +39,7 @@ export interface SyncResult {
   readonly warnings: readonly AnyText[];
 }
 
-/** Brings `state` in line with the directory and tells what it changed. */
+/** Updates `state` to match the directory and returns the changes. */
 export function applySync(
   state: AccessState,
   realm: string,
@@ -51,7 +57,7 @@ class Sync {
   readonly changes: SyncChange[] = [];
   readonly warnings: AnyText[] = [];
   private readonly config: UserConfig;
-  /** Users of the directory that can be users here. */
+  /** Directory users with a valid local name, keyed by user ID. */
   private readonly found = new Map<string, DirectoryUser>();
   private readonly idByDn = new Map<string, string>();
   private readonly idByName = new Map<string, string>();
@@ -159,13 +165,13 @@ class Sync {
     for (const id of vanished) this.removeVanished('group', id);
   }
 
-  /** Those that exist, and those of whom only access rules are left. */
+  /** Returns the IDs of existing users or groups, plus IDs that appear only in ACL rules. */
   private namesOf(kind: 'users' | 'groups'): string[] {
     const withRules = [...this.config.acl.values()].flatMap((node) => [...node[kind].keys()]);
     return [...new Set([...this.config[kind].keys(), ...withRules])];
   }
 
-  /** False when there were none. */
+  /** Removes the ACL rules of a user or group. Returns false if there were none. */
   private removeRules(kind: 'user' | 'group', id: string): boolean {
     let had = false;
     for (const node of this.config.acl.values()) {
@@ -200,7 +206,7 @@ class Sync {
     }
     const own = (user: string) => user.endsWith(`@${this.realm}`);
     const come = [...members].filter((user) => !known.users.has(user));
-    // Members of other realms were put in by a person.
+    // Keep members from other realms, which were added manually.
     const go = [...known.users].filter((user) => own(user) && !members.has(user));
     for (const user of come) known.users.add(user);
     for (const user of go) known.users.delete(user);
@@ -209,7 +215,10 @@ class Sync {
   }
 }
 
-/** DNs compare without case and without blanks around separators (RFC 4517, the usual attributes). */
+/**
+ * Normalizes a DN for comparison. Case and spaces around separators are insignificant for the common
+ * attribute types (RFC 4517).
+ */
 const comparableDn = (dn: string): string =>
   dn
     .toLowerCase()

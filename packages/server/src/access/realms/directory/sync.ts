@@ -1,4 +1,6 @@
-/** A sync of a directory: read everything, then change users and groups in one transaction. */
+/**
+ * Syncs a directory realm. Reads the whole directory first, then updates users and groups in one transaction.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
@@ -14,7 +16,7 @@ export interface SyncPreview extends SyncResult {
   readonly groups: number;
 }
 
-/** What a sync is told; what is missing comes from the realm's sync-defaults-options. */
+/** Sync parameters. Omitted values default to the realm's sync-defaults-options. */
 export interface SyncRequest {
   readonly scope?: 'users' | 'groups' | 'both' | undefined;
   readonly 'enable-new'?: boolean | undefined;
@@ -23,14 +25,17 @@ export interface SyncRequest {
   readonly purge?: boolean | undefined;
 }
 
-/** The settings of a realm that exists, with its password. Throws RyokanError 'not-found', 'unsupported', 'failed'. */
+/**
+ * Returns the stored settings of a directory realm, including its bind password. Throws RyokanError
+ * 'not-found', 'unsupported' or 'failed'.
+ */
 export function storedDirectory(store: ConfigStore, realm: string): DirectorySettings {
   return directorySettings(requireRealm(store, realm), realmSecret(store, realm, 'password'));
 }
 
 /**
- * Reads the directory and brings users and groups in line. Throws RyokanError 'failed' when the directory cannot be read
- * to its end, or has nobody at all while users are to be removed: nothing has changed then.
+ * Reads the directory and updates users and groups to match. Throws RyokanError 'failed', without changing
+ * anything, if the directory cannot be read completely or if it returns no users while removal is enabled.
  */
 export async function syncRealm(
   store: ConfigStore,
@@ -46,7 +51,7 @@ export async function syncRealm(
   return withCounts(content, result);
 }
 
-/** What syncRealm would do. */
+/** Returns the changes that `syncRealm` would make, without applying them. */
 export async function previewSync(
   store: ConfigStore,
   settings: DirectorySettings,
@@ -82,7 +87,7 @@ function guardAgainstNobody(
   );
 }
 
-/** The options of a sync out of what was asked and the realm's defaults. */
+/** Merges the request parameters with the realm's defaults. */
 export function syncOptions(store: ConfigStore, { options }: RealmConfig, request: SyncRequest): SyncOptions {
   const defaults = readDefaults(options.get('sync-defaults-options'));
   const full = request.full ?? defaults.full === '1';

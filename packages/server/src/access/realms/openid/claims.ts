@@ -1,18 +1,19 @@
 /**
- * What an OpenID provider says of a user. Providers disagree on the JSON types of claims: `email_verified` comes as a boolean or
- * as text (Cognito, Apple), a single group as text instead of a list, ids as numbers. Claims are read here and nowhere else.
+ * Typed access to a user's OpenID claims. Providers disagree on JSON types: `email_verified` may be a boolean
+ * or a string (Cognito, Apple), a single group may be a string instead of a list, and IDs may be numbers. All
+ * claims must be read through this class.
  */
 
 export class Claims {
   constructor(private readonly raw: Readonly<Record<string, unknown>>) {}
 
-  /** Undefined when the claim is missing or is not a single value. */
+  /** Returns undefined if the claim is missing or is not a single value. */
   text(name: string): string | undefined {
     const value = this.find(name);
     return textOf(Array.isArray(value) && value.length === 1 ? value[0] : value);
   }
 
-  /** Undefined when the claim is missing. Whatever does not clearly say yes is a no. */
+  /** Returns undefined if the claim is missing. Any value that is not clearly true is treated as false. */
   flag(name: string): boolean | undefined {
     const value = this.find(name);
     if (value === undefined) return undefined;
@@ -20,8 +21,9 @@ export class Claims {
   }
 
   /**
-   * Undefined when the claim is missing or has an unknown shape. A single value is a list of one; null and '' are empty lists.
-   * Entries that are not text come as their JSON, so that a log can name them.
+   * Returns undefined if the claim is missing or has an unsupported type. A single value becomes a
+   * one-element list, and null or '' an empty list. Non-string entries are returned as JSON so that they can
+   * be logged.
    */
   list(name: string): readonly string[] | undefined {
     const value = this.find(name);
@@ -31,7 +33,7 @@ export class Claims {
     return single === undefined ? undefined : [single];
   }
 
-  /** By name, or by path (`realm_access.roles`) where no claim has that name. */
+  /** Looks up a claim by name, falling back to a dotted path such as `realm_access.roles`. */
   private find(name: string): unknown {
     if (Object.hasOwn(this.raw, name)) return this.raw[name];
     return name.split('.').reduce<unknown>((value, key) => {
@@ -41,6 +43,9 @@ export class Claims {
   }
 }
 
-/** Larger numbers have lost digits on the way, so that two users could get the same name. */
+/**
+ * Accepts only safe integers. Larger numbers lose digits in JSON parsing, so two users could end up with the
+ * same name.
+ */
 const textOf = (value: unknown): string | undefined =>
   typeof value === 'string' ? value : Number.isSafeInteger(value) ? String(value) : undefined;

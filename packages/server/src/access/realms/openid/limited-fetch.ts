@@ -1,7 +1,8 @@
 /**
- * The one way in which the node talks to an OpenID provider. What a provider says may name any address, so the way is
- * narrow: no redirects, no plain HTTP when the provider has TLS, few bytes, little time. An answer's text never gets
- * into an error, so that nobody can read other servers by way of this one.
+ * The HTTP client for all requests to OpenID providers. A provider can point the node at any URL, so the
+ * client is restricted. It follows no redirects, refuses plain HTTP if the provider uses TLS, and limits
+ * response size and time. Errors never include the response body, so the node cannot be used to read other
+ * servers (SSRF).
  */
 
 import { request as requestHttp } from 'node:http';
@@ -15,9 +16,9 @@ export interface FetchLimits {
   readonly realm: string;
   /** True for providers without TLS. */
   readonly allowHttp: boolean;
-  /** Addresses that may be asked. */
+  /** Addresses that the client may connect to. */
   readonly reach: Reach;
-  /** Certificates of authorities, PEM. */
+  /** Trusted CA certificates in PEM format. */
   readonly ca: readonly string[];
 }
 
@@ -27,11 +28,14 @@ export interface FetchRequest {
   readonly body?: unknown;
 }
 
-/** Milliseconds for a whole exchange. */
+/** Timeout for the whole request and response. */
 const timeout = 10_000;
 const maxBytes = 1024 * 1024;
 
-/** Resolves to the answer, whatever its status. Throws RyokanError 'failed'. */
+/**
+ * Returns a fetch function that also resolves for HTTP error statuses. It throws RyokanError 'failed' on a
+ * network error or a violated limit.
+ */
 export function limitedFetch(limits: FetchLimits): (url: string, request: FetchRequest) => Promise<Response> {
   return async (text, request) => {
     const url = new URL(text);

@@ -1,4 +1,4 @@
-/** Logins under way at OpenID providers: what was asked for, until the browser comes back. */
+/** Tracks OpenID logins in progress, from the redirect to the provider until the browser returns. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
@@ -12,14 +12,14 @@ interface Pending {
   readonly realm: string;
   readonly redirectUrl: string;
   readonly proof: LoginProof;
-  /** Milliseconds since the epoch. */
+  /** Expiry time in ms since the epoch. */
   readonly ends: number;
 }
 
-/** How long a person may take at the provider, and how long what discovery told is used again (ms). */
+/** Time that a user has to complete the login at the provider. */
 const loginTime = 10 * 60_000;
 const discoveryTime = 5 * 60_000;
-/** Logins under way at a time; beyond it the oldest is forgotten. */
+/** Maximum number of pending logins. The oldest is evicted first. */
 const maxPending = 10_000;
 
 export class OpenIdLogins {
@@ -35,7 +35,7 @@ export class OpenIdLogins {
     private readonly clock: () => number = Date.now,
   ) {}
 
-  /** The address to send the browser to. Throws RyokanError. */
+  /** Starts a login and returns the URL to redirect the browser to. Throws RyokanError on failure. */
   async begin(realm: string, redirectUrl: string): Promise<string> {
     demandRedirectUrl(redirectUrl);
     const settings = this.settings(realm);
@@ -45,9 +45,10 @@ export class OpenIdLogins {
   }
 
   /**
-   * The user who logged in. Throws RyokanError 'unauthenticated' for a state that is unknown, used or too old and for
-   * what the provider does not confirm, 'forbidden' for somebody who is no user, 'failed' when the provider cannot be
-   * asked.
+   * Completes a login and returns the user. Throws RyokanError:
+   * - 'unauthenticated' if the state is unknown, already used or expired, or the provider rejects the login.
+   * - 'forbidden' if there is no matching local user.
+   * - 'failed' if the provider cannot be reached.
    */
   async complete(state: string, code: string, redirectUrl: string): Promise<ClaimedUser> {
     const login = this.pending.get(state);
@@ -82,7 +83,7 @@ export class OpenIdLogins {
 
   private remember(login: Pending): void {
     for (const [state, { ends }] of this.pending) {
-      // In the order in which they began, so the first that is still good ends the search.
+      // Entries are ordered by start time, so stop at the first one that is still valid.
       if (ends >= this.clock() && this.pending.size < maxPending) break;
       this.pending.delete(state);
     }
@@ -90,7 +91,7 @@ export class OpenIdLogins {
   }
 }
 
-/** Throws ParameterError for what a provider must not be told to send a code to. */
+/** Throws ParameterError if the URL is not a safe destination for an authorization code. */
 function demandRedirectUrl(text: string): void {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const isLocal = url !== undefined && ['localhost', '127.0.0.1', '[::1]'].includes(url.hostname);

@@ -1,4 +1,4 @@
-/** Talks to an OpenID provider: discovery, the address of a login, and what a code is worth. */
+/** OpenID Connect client. Performs discovery, builds authorization URLs and exchanges codes for tokens. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -8,14 +8,14 @@ import { Claims } from './claims.ts';
 import { limitedFetch } from './limited-fetch.ts';
 import type { OpenIdSettings } from './settings.ts';
 
-/** What a login begun has to come back with. */
+/** Secrets generated when a login starts and verified when it completes. */
 export interface LoginProof {
   readonly state: string;
   readonly nonce: string;
   readonly verifier: string;
 }
 
-/** A provider as discovery has told it, with the way to talk to it. */
+/** A provider's discovered metadata and the HTTP client to use for it. */
 export interface Provider {
   readonly metadata: openid.ServerMetadata;
   readonly allowHttp: boolean;
@@ -23,8 +23,8 @@ export interface Provider {
 }
 
 /**
- * Asks the provider where its services are, as far as the user who entered the realm may send the node. Throws RyokanError
- * 'failed' or 'forbidden'.
+ * Discovers the provider's endpoints. Connects only to addresses that are allowed for the user who configured
+ * the realm. Throws RyokanError 'failed' or 'forbidden'.
  */
 export async function discover(settings: OpenIdSettings): Promise<Provider> {
   const { issuer, realm, clientId, capath, reach } = settings;
@@ -52,11 +52,15 @@ function configuration(
   return config;
 }
 
-/** How the client shows the provider who it is: by HTTP Basic where the provider knows it, else in the request's body. */
+/**
+ * Returns the client authentication method. Uses HTTP Basic if the provider supports it, and otherwise sends
+ * the secret in the request body.
+ */
 function authentication({ clientKey }: OpenIdSettings, redirectUrl: string): openid.ClientAuth {
   const isPublic = clientKey === undefined || clientKey === '';
   return (server, client, body, headers) => {
-    // To the letter as it was asked for: the library takes it from a URL object, which puts a slash behind the host.
+    // `redirect_uri` must exactly match the authorization request. The library takes it from a URL object,
+    // which appends a slash to the host.
     body.set('redirect_uri', redirectUrl);
     const methods = server.token_endpoint_auth_methods_supported ?? ['client_secret_basic'];
     const authenticate = isPublic
@@ -68,7 +72,7 @@ function authentication({ clientKey }: OpenIdSettings, redirectUrl: string): ope
   };
 }
 
-/** A new login: what to keep, and the address to send the browser to. */
+/** Starts a login. Returns the secrets to store and the URL to redirect the browser to. */
 export async function beginLogin(
   provider: Provider,
   settings: OpenIdSettings,
@@ -92,7 +96,10 @@ export async function beginLogin(
   return { proof, url: url.href };
 }
 
-/** Exchanges the code for a checked ID token and gives its claims. Throws RyokanError 'failed' or 'unauthenticated'. */
+/**
+ * Exchanges the code for an ID token, validates the token and returns its claims. Throws RyokanError 'failed'
+ * or 'unauthenticated'.
+ */
 export async function completeLogin(
   provider: Provider,
   settings: OpenIdSettings,
@@ -103,7 +110,8 @@ export async function completeLogin(
   const config = configuration(provider, settings, authentication(settings, redirectUrl));
   const { issuer, userinfo_endpoint: endpoint } = provider.metadata;
   const answer = new URL(redirectUrl);
-  // The state belongs to one realm, and the code goes to the provider of that realm only: `iss` adds nothing.
+  // Fill in `iss` from the metadata. Checking it would add nothing, because the state is bound to one realm
+  // and the code is sent only to that realm's provider.
   for (const [key, value] of Object.entries({ code, state: proof.state, iss: issuer })) {
     answer.searchParams.set(key, value);
   }
@@ -131,14 +139,17 @@ export async function completeLogin(
   }
 }
 
-/** A token for others as well is one that others may have passed on. */
+/** Rejects a token that also names an untrusted audience, because that audience could have replayed it. */
 function demandAudience(aud: string | readonly string[], { clientId, audiences }: OpenIdSettings): void {
   const stranger = [aud].flat().find((one) => one !== clientId && !audiences.includes(one));
   if (stranger !== undefined)
     throw new Error('the token is for an audience that is not allowed: see audiences');
 }
 
-/** The network's errors keep their own text; the library wraps them as causes. */
+/**
+ * Converts an error to a RyokanError. The library wraps network errors as causes, so these are unwrapped to
+ * preserve their message.
+ */
 function providerError(
   realm: string,
   what: AnyText,

@@ -1,4 +1,4 @@
-/** The settings of an OpenID realm, read and with the defaults of Proxmox VE. */
+/** Parses the settings of an OpenID realm and applies the Proxmox VE defaults. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Reach } from '../../../host/net/egress-policy.ts';
@@ -6,16 +6,16 @@ import { type RealmConfig, realmReach } from '../realm-config.ts';
 
 export interface OpenIdSettings {
   readonly realm: string;
-  /** Where the node connects to for this realm. */
+  /** Addresses that the node may connect to for this realm. */
   readonly reach: Reach;
   readonly issuer: URL;
   readonly clientId: string;
   readonly clientKey: string | undefined;
-  /** With `openid` in front. */
+  /** Space-separated scopes, always starting with `openid`. */
   readonly scope: string;
   readonly prompt: string | undefined;
   readonly acrValues: string | undefined;
-  /** Allowed in a token besides clientId. */
+  /** Token audiences that are allowed in addition to `clientId`. */
   readonly audiences: readonly string[];
   readonly usernameClaim: string;
   readonly autocreate: boolean;
@@ -24,14 +24,17 @@ export interface OpenIdSettings {
   readonly groupsAutocreate: boolean;
   readonly groupsOverwrite: boolean;
   readonly queryUserinfo: boolean;
-  /** File or folder on the node. */
+  /** CA certificate file or directory on the node. */
   readonly capath: string;
 }
 
-/** Short names of claims that hold the name of a user. */
+/** Maps the aliases accepted in username-claim to claim names. */
 const claimNames: Readonly<Record<string, string>> = { subject: 'sub', username: 'preferred_username' };
 
-/** Throws RyokanError 'unsupported' for a realm of another type, 'failed' for an address that is none. */
+/**
+ * Throws RyokanError 'unsupported' if the realm is not of type openid, or 'failed' if the issuer URL is
+ * invalid.
+ */
 export function openIdSettings(config: RealmConfig, clientKey: string | undefined): OpenIdSettings {
   const { realm, type, options } = config;
   if (type !== 'openid')

@@ -1,4 +1,7 @@
-/** From the claims of a provider to a user here: name, first login, groups. */
+/**
+ * Maps OpenID claims to a local user. Derives the name, creates the user on first login and updates group
+ * memberships.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -11,13 +14,13 @@ import type { OpenIdSettings } from './settings.ts';
 
 export interface ClaimedUser {
   readonly user: string;
-  /** What was left out and why, for the log. */
+  /** Describes which groups were skipped and why, for logging. */
   readonly warnings: readonly string[];
 }
 
 /**
- * The user whom the claims name, made at the first login where the realm does so, and with its groups. Throws RyokanError
- * 'forbidden' for somebody who is no user and does not become one.
+ * Returns the user that the claims identify and updates their groups. Creates the user on first login if the
+ * realm allows it. Throws RyokanError 'forbidden' if the user does not exist and cannot be created.
  */
 export async function userOfClaims(
   store: ConfigStore,
@@ -75,7 +78,7 @@ function createUser(config: UserConfig, settings: OpenIdSettings, user: string, 
   config.users.set(user, newUser({ ...fields, email: isEmail ? email : '' }));
 }
 
-/** Returns what was left out. */
+/** Updates the user's groups from the claims. Returns warnings for skipped groups. */
 function setGroups(config: UserConfig, settings: OpenIdSettings, user: string, claims: Claims): string[] {
   const { realm, groupsClaim, groupsAutocreate, groupsOverwrite } = settings;
   if (groupsClaim === undefined) return [];

@@ -1,4 +1,4 @@
-/** The methods below /access on a store in memory, for unit tests. */
+/** Unit test fixture that runs the /access methods against an in-memory store. */
 import type { Method } from '@ryokan/api/method.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { type AccessService, createAccessService } from '../../../access/access-service.ts';
@@ -17,11 +17,14 @@ export interface AccessApi {
   readonly access: AccessService;
   readonly services: Services;
   readonly table: HandlerTable;
-  /** One call as the dispatcher makes it. */
+  /** Calls a method the way the dispatcher does. */
   call(user: string, method: Method, raw?: Record<string, unknown>): Promise<unknown>;
 }
 
-/** `folder` has the ticket keys (`ensureTicketKeys`). `check` sees each result before its caller does. */
+/**
+ * Creates the fixture. `folder` must contain the ticket keys (see `ensureTicketKeys`). `check` is called with
+ * each result before it is returned.
+ */
 export function accessApi(
   folder: string,
   check: (method: Method, result: unknown) => void = () => {},
@@ -33,7 +36,7 @@ export function accessApi(
     log: createLogger('test', 'silent'),
   });
   const clusterLog = { add: () => {} };
-  // The handlers under test reach no more than this.
+  // The handlers under test use only these services.
   const services = { store, access, clusterLog, settings: { node: 'n1' } } as unknown as Services;
   const table = new HandlerTable();
   accessHandlers(table, services);

@@ -1,4 +1,6 @@
-/** Nobody manages an account, group or role that has rights which they could not give out themselves. */
+/**
+ * Tests that a caller cannot manage a user, group or role with permissions that the caller could not grant.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +13,13 @@ import { changePool } from '../../../access/pools.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import { type AccessApi, accessApi } from './access-api.fixture.ts';
 
-/** clerk: PVEUserAdmin on /access. lead: the same on group team only. boss: administrator by a group. joe: uses a guest. */
+/**
+ * Test users:
+ * - clerk has PVEUserAdmin on /access.
+ * - lead has PVEUserAdmin on specific groups only.
+ * - boss is an administrator through a group.
+ * - joe is an ordinary VM user.
+ */
 const users = `user:clerk@pve:1:0::::::
 user:lead@pve:1:0::::::
 user:boss@pve:1:0::::::
@@ -64,7 +72,10 @@ beforeEach(async () => {
 });
 afterEach(() => api.access.close());
 
-/** Undefined when the call is not refused for want of rights; it may fail for another reason. */
+/**
+ * Returns the error message if the call is refused for lack of permissions. Returns undefined if it succeeds
+ * or fails for another reason.
+ */
 async function refusal(
   user: string,
   method: Method,
@@ -80,16 +91,19 @@ async function refusal(
   }
 }
 
-/** Needed to get as far as the rights. */
+/** Sample parameters that let a call pass validation and reach the permission check. */
 const samples: Readonly<Record<string, unknown>> = { tokenid: 't1', id: 'x', type: 'recovery', comment: 'x' };
 const changing = Object.values(methods).filter(({ verb }) => verb !== 'GET');
-/** Every changing method that is about a user or a group; a new one is in here by itself. */
+/**
+ * Returns every mutating method that requires the given parameter, so that new methods are covered
+ * automatically.
+ */
 const about = (name: string) => changing.filter(({ params }) => (params.required ?? []).includes(name));
 const sampleOf = (method: Method): Record<string, unknown> =>
   Object.fromEntries(Object.entries(samples).filter(([name]) => name in method.params.properties));
 
 describe('a user administrator', () => {
-  // These ask for the password of the caller first, which is tested with passwords and second factors.
+  // These methods first require the caller's password. They are covered by the password and two-factor tests.
   const byPassword = new Set(['access.password', 'access.tfaAdd', 'access.tfaUpdate', 'access.tfaDelete']);
   const methodsOfUsers = about('userid').filter(
     ({ id }) => !byPassword.has(id) && id !== 'access.userCreate',

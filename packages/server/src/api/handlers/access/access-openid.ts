@@ -1,4 +1,4 @@
-/** Handlers of logins by OpenID Connect. Only the daemon has them: logins under way are in its memory. */
+/** Handlers for OpenID Connect logins. They run only in the daemon, which keeps pending logins in memory. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { openidAuthUrl, openidIndex, openidLogin } from '@ryokan/api/methods/access/access-openid.ts';
@@ -11,7 +11,7 @@ import { loginReply } from '../../session-cookie.ts';
 
 export function openidHandlers(table: HandlerTable, { store, access, log }: DaemonServices): void {
   let made: Promise<OpenIdLogins> | undefined;
-  /** Loaded with the first login: nodes without a provider do without the client. */
+  /** Loads the OpenID client on first use, so that nodes without a provider never load it. */
   const logins = () => {
     made ??= import('../../../access/realms/openid/logins.ts').then((part) => new part.OpenIdLogins(store));
     return made;
@@ -28,7 +28,7 @@ export function openidHandlers(table: HandlerTable, { store, access, log }: Daem
       return loginReply(access.loginVouched(user, { remote, agent }), call);
     } catch (error) {
       log.warn({ err: error, remote }, 'OpenID login failed');
-      // What a provider or the library says is for the log; the client is not logged in.
+      // Error details from the provider or library are only logged, because the client is not authenticated.
       if (error instanceof RyokanError && error.code === 'unauthenticated' && error.cause !== undefined) {
         throw new RyokanError('unauthenticated', msg('access.authenticationFailed')`authentication failure`);
       }

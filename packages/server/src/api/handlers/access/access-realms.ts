@@ -1,4 +1,4 @@
-/** Handlers for realms: their settings, and syncs of directories. */
+/** Handlers for realm settings and directory sync. */
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
@@ -101,13 +101,18 @@ function syncHandlers(table: HandlerTable, services: Services): void {
   table.on(accessRealmPreview, preview, { plan: demandPreview });
 }
 
-/** Loaded when a directory is asked: nodes without one do without the LDAP client. */
+/**
+ * Loads the directory modules on demand, so that nodes without a directory realm never load the LDAP client.
+ */
 const directory = async () => ({
   ...(await import('../../../access/realms/directory/sync.ts')),
   ...(await import('../../../access/realms/directory/settings.ts')),
 });
 
-/** Trying out settings takes the right to make realms: the node connects to where they say. */
+/**
+ * Checks permissions for a sync preview. Testing unsaved settings requires Realm.Allocate, because the node
+ * connects to whichever server they specify.
+ */
 function demandPreview(params: ParamsOf<typeof accessRealmPreview>, call: Call): void {
   if (params.type !== undefined) return call.demand('/access/realm', ['Realm.Allocate']);
   const given = Object.keys(settingsOf(params));
@@ -173,7 +178,7 @@ function realmRow({ realm, type, options }: RealmConfig) {
 
 type Shown = { type: string; digest: string; comment?: string; default?: 0 | 1 };
 
-/** The settings as clients want them: numbers as numbers, no secrets. */
+/** Formats realm settings for the API. Converts numeric values to numbers and omits secrets. */
 function shown({ type, options }: RealmConfig, digest: string): Shown {
   const entries = [...options].filter(([key]) => !secretFields.includes(key as SecretField));
   const typed = entries.map(([key, value]) => [key, isNumeric(key) ? Number(value) : value] as const);
@@ -185,7 +190,7 @@ function isNumeric(key: string): boolean {
   return schema?.type === 'boolean' || schema?.type === 'integer';
 }
 
-/** The settings among the parameters, without secrets. */
+/** Extracts the realm settings from the request parameters, excluding secrets. */
 function settingsOf(params: Readonly<Record<string, unknown>>): RealmValues {
   const names = [...Object.keys(realmFields), ...Object.keys(fixedRealmFields)];
   const given = names.filter(
@@ -207,7 +212,10 @@ async function storeSecrets(
   }
 }
 
-/** Before anything is stored: what cannot work, and with check-connection what does not work now. */
+/**
+ * Throws if the realm settings are invalid. With `check-connection`, also throws if the connection fails.
+ * Runs before anything is stored.
+ */
 async function refuseUnworkable(
   params: { readonly 'check-connection'?: boolean | undefined },
   draft: RealmConfig,
@@ -223,7 +231,10 @@ async function refuseUnworkable(
   await checkDirectory(settings);
 }
 
-/** Anybody can make the node ask the provider of a realm, so one that the caller may not ask is found out at once. */
+/**
+ * Validates an OpenID realm. Any client can make the node contact a realm's provider, so discovery always
+ * runs if the caller may only use certain addresses. This rejects a forbidden provider immediately.
+ */
 async function refuseUnworkableProvider(draft: RealmConfig, connect: boolean): Promise<void> {
   const { openIdSettings } = await import('../../../access/realms/openid/settings.ts');
   const settings = openIdSettings(draft, undefined);

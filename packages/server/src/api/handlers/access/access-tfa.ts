@@ -72,14 +72,17 @@ function readHandlers(table: HandlerTable, { store }: Services): void {
 function changeHandlers(table: HandlerTable, { access, store }: Services): void {
   const { factors } = access;
 
-  /** root@pam's factors are for root@pam alone; all others prove by their own password that it is them. */
+  /**
+   * Checks that the caller may change a user's second factors. Only root@pam may change those of root@pam.
+   * Callers must confirm the change with their own password.
+   */
   async function demandSelf(userid: string, password: string | undefined, call: Call): Promise<void> {
     if (userid === rootUser && !call.isRoot)
       throw new RyokanError('forbidden', msg('access.rootOnly')`Permission check failed (user != root@pam)`);
     if (!access.userExists(userid))
       throw new RyokanError('not-found', msg('access.noUser')`no such user ('${userid}')`);
     demandManage(readUserConfig(store), call.user, userid);
-    // A caller that can open root's socket could change the document itself.
+    // No password is needed on root's Unix socket, because such a caller could edit the config directly.
     if (call.isRoot && call.remote === 'local') return;
     await confirmPassword(access, call, 'password', password);
   }
@@ -88,7 +91,8 @@ function changeHandlers(table: HandlerTable, { access, store }: Services): void 
     const { userid, type, description = '', totp, value, challenge, password } = params;
     demandKind(type);
     if (type === 'webauthn' && challenge !== undefined) {
-      // The password was asked for when the challenge was made, for this user only; it may come again all the same.
+      // The password was already verified when the challenge was issued, and the challenge is bound to this
+      // user. Clients may send the password again, but it is ignored.
       if (userid === rootUser && !call.isRoot)
         throw new RyokanError(
           'forbidden',
@@ -116,7 +120,7 @@ function changeHandlers(table: HandlerTable, { access, store }: Services): void 
     );
     return { id: await factors.addTotp(userid, uri, code, description, call.user) };
   };
-  // What proves a factor is good for once: a dry run does not use it up.
+  // The proof for a new factor is single-use, so a dry run only checks the type and permissions.
   table.on(tfaAdd, add, {
     plan({ userid, type, password }, call) {
       demandKind(type);

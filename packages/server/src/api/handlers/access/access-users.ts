@@ -90,7 +90,7 @@ function userHandlers(table: HandlerTable, { store }: Services): void {
   });
 }
 
-/** One pass over all groups instead of one for every user. */
+/** Returns the groups of each user. Scans the groups once instead of once per user. */
 function groupsByUser(config: UserConfigView): Map<string, string[]> {
   const result = new Map<string, string[]>();
   for (const [id, group] of config.groups) {
@@ -99,7 +99,7 @@ function groupsByUser(config: UserConfigView): Map<string, string[]> {
   return result;
 }
 
-/** Empty texts are left out, as clients of the public API expect. */
+/** Formats a user for the API. Empty strings are omitted, as clients of the public API expect. */
 function userInfo(user: View<User>) {
   const { firstname, lastname, email, comment, keys } = user;
   const texts = Object.entries({ firstname, lastname, email, comment, keys }).filter(

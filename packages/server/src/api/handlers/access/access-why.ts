@@ -1,4 +1,4 @@
-/** Handlers that tell who has which rights, and why. */
+/** Handlers that report effective permissions and explain where they come from. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { accessPermissions, permissionWho, permissionWhy } from '@ryokan/api/methods/access/access.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
@@ -84,23 +84,26 @@ function ruleFields({ path, type, ugid, roleid, propagate, pool }: ConsideredRul
   return { path, type, ugid, roleid, propagate: bit(propagate), ...(pool === undefined ? {} : { pool }) };
 }
 
-/** All users, each with its tokens behind it. */
+/** Returns all user IDs in sorted order, each followed by that user's token IDs. */
 function subjects(config: UserConfigView): string[] {
   return [...config.users]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([user, { tokens }]) => [user, ...[...tokens.keys()].sort().map((token) => `${user}!${token}`)]);
 }
 
-/** The caller, or one of the caller's tokens. */
+/** Returns whether `user` is the caller or one of the caller's tokens. */
 const isSelf = (call: Call, user: string): boolean =>
   user === call.user || splitTokenId(user)?.user === call.user;
 
-/** Auditors see everybody's rights, others where they hand rights out themselves. */
+/**
+ * Viewing other users' permissions requires Sys.Audit on /access, or the privilege to grant permissions on
+ * this path.
+ */
 function demandOverview(call: Call, path: string): void {
   if (!canModifyPath(path, call)) call.demand('/access', ['Sys.Audit']);
 }
 
-/** Throws 'not-found' for a user or token that does not exist. */
+/** Throws 'not-found' if the user or token does not exist. */
 function demandSubject(config: UserConfigView, id: string): void {
   const token = splitTokenId(id);
   const user = config.users.get(token?.user ?? id);
@@ -113,7 +116,7 @@ function demandSubject(config: UserConfigView, id: string): void {
   }
 }
 
-/** Throws ParameterError for a path that is none of the permission tree. */
+/** Returns the normalized ACL path. Throws ParameterError if it is not a valid ACL path. */
 export function requireAclPath(text: string): string {
   const path = normalizeAclPath(text);
   if (path === undefined)

@@ -13,12 +13,12 @@ import { Dispatcher } from '../../dispatcher.ts';
 import { type AccessApi, accessApi } from './access-api.fixture.ts';
 
 const password = 'a cheap password';
-/** scrypt at its lowest cost for that password. */
+/** Hash of `password` with the lowest scrypt cost. */
 const cheapHash = '$7$46..../....testsalt$b.9KAbruQKYGHWdBEgTB8pmDwURRsdmXwe8xhZwurdC';
 
 const ajv = new Ajv({ strict: false });
 
-/** Results are what the method declares. */
+/** Throws if a result does not match the method's declared return schema. */
 function demandDeclared(method: Method, result: unknown): void {
   if (!ajv.validate(method.returns, result))
     throw new Error(`${method.id} answers ${JSON.stringify(result)}: ${ajv.errorsText()}`);
@@ -332,7 +332,7 @@ describe('/access/users', () => {
     await root(methods.tokenCreate, { userid: 'ann@pve', tokenid: 'ci' });
     await grant('/', 'PVEAuditor', { users: 'ann@pve', tokens: 'ann@pve!ci', groups: 'ops' });
     await root(methods.userDelete, { userid: 'ann@pve' });
-    // Only that the tickets of this name have ended is remembered.
+    // The only remaining trace of the user is the record that revokes their tickets.
     const left = store.list('').filter((doc) => doc.text.includes('ann'));
     expect(left.map((doc) => doc.path)).toEqual(['priv/sessions.cfg']);
     expect(await root(methods.aclList)).toHaveLength(1);
@@ -597,7 +597,7 @@ describe('/access/domains', () => {
     const shown = await root(methods.accessRealm, { realm: 'corp' });
     expect(shown).toMatchObject({ type: 'ldap', port: 1636, verify: 1, order: 1 });
     expect(JSON.stringify(shown)).not.toContain('hush');
-    // `order` puts it in front of pam and pve.
+    // `order` sorts the new realm before pam and pve.
     const realms = (await call('', methods.accessRealms)) as { realm: string }[];
     expect(realms.map(({ realm }) => realm)).toEqual(['corp', 'pam', 'pve']);
     await root(methods.accessRealmUpdate, { realm: 'corp', delete: 'password,port', mode: 'ldaps' });

@@ -1,4 +1,7 @@
-/** Handlers below /access: logging in, roles, access rules. Beside: users and groups, realms, effective rights. */
+/**
+ * Handlers under /access for login, roles and ACLs. Users, groups, realms and effective permissions are in
+ * the sibling modules.
+ */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
   accessCheckConsoleTicket,
@@ -86,7 +89,7 @@ function demandPrivileges(held: ReadonlySet<Privilege>, wanted: string, path: st
     );
 }
 
-/** Throws ParameterError for a privilege that does not exist. */
+/** Parses a list of privileges. Throws ParameterError for an unknown privilege. */
 function readPrivileges(text: string | undefined): Privilege[] {
   return splitList(text ?? '').map((priv) => {
     if (isPrivilege(priv)) return priv;
@@ -100,7 +103,7 @@ function passwordHandler(table: HandlerTable, { access, store, paths }: Services
   table.on(accessPassword, async (params, call) => {
     const { userid, password } = params;
     if (!call.isRoot) {
-      // The accounts of the host, root@pam above all, belong to the host's root.
+      // Only root may change the password of another host account, especially that of root@pam.
       const other = call.user !== userid;
       if (other && (userid === rootUser || splitUserId(userid).realm === 'pam')) {
         throw new RyokanError(

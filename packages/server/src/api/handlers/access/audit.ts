@@ -11,7 +11,7 @@ import type { HandlerTable } from '../../handler-table.ts';
 const exported = 50_000;
 
 type Filters = Static<(typeof auditExport)['params']>;
-/** Whole seconds in, milliseconds out; `until` takes its second with it. */
+/** Converts the time filters from seconds to ms. `until` includes the whole of its last second. */
 const inMilliseconds = ({ since, until, ...filter }: Filters) => ({
   ...filter,
   since: since === undefined ? undefined : since * 1000,

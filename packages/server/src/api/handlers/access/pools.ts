@@ -72,7 +72,10 @@ const commentOf = ({ comment }: View<Pool>) => (comment === '' ? {} : { comment 
 const hasStorage = ({ storage }: DaemonServices, name: string): boolean =>
   storage.configs().some((config) => config.storage === name);
 
-/** Being in a pool gives the pool's people rights: moving members requires the permission to grant those. */
+/**
+ * Updates a pool. Pool membership gives the pool's users permissions on the member, so adding or removing a
+ * member requires the privilege to grant permissions on it.
+ */
 async function change(
   services: DaemonServices,
   params: ParamsOf<typeof poolUpdate>,
@@ -101,7 +104,10 @@ async function change(
 
 type Member = ResourceRow & { readonly node: string; readonly type: 'qemu' | 'lxc' | 'storage' };
 
-/** Users who may see the pool see its members; the state of the members needs permissions on them. */
+/**
+ * Lists the members of a pool. Anyone who may see the pool sees its members, but a member's status requires
+ * permissions on that member.
+ */
 function membersOf({ resources }: DaemonServices, pool: View<Pool>, call: Call): Member[] {
   const isMember = (row: ResourceRow): row is Member =>
     (row.vmid !== undefined && pool.vms.has(row.vmid)) ||

@@ -1,4 +1,4 @@
-/** Which guests lack a backup, and why. */
+/** Tests the report of which guests lack a backup, and why. */
 import { guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-/** Handlers for backup jobs, and what a job does when its time comes. */
+/** Handlers for backup jobs, and the job type that the scheduler runs when a job is due. */
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { ParameterError } from '@ryokan/api/errors.ts';
@@ -62,7 +62,7 @@ import type { Call, HandlerTable } from '../../handler-table.ts';
 import { demandBackupRights } from './backup.ts';
 
 const type = 'vzdump';
-/** Options that answers have as objects, as in the public API. */
+/** Options that responses return as objects instead of property strings, as the public API does. */
 const objects = { 'prune-backups': PruneBackups, fleecing: Fleecing, performance: Performance } as const;
 
 type Settings = Omit<ParamsOf<typeof backupJobCreate>, 'id'>;
@@ -76,7 +76,8 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
     const job = withSettings({ type, id, lines: [] }, settings);
     demandComplete(job);
     await createJob(store, job, call.user);
-    // What is due while a node is off counts from here.
+    // Record the creation time as the last run on every node. Runs missed while a node is down are counted
+    // from this time.
     const nodes = Object.keys(services.membership.members?.nodes ?? { [services.settings.node]: true });
     for (const node of nodes) await claimRun(store, job, Date.now(), node);
     return null;
@@ -181,7 +182,7 @@ function coverageHandlers(table: HandlerTable, { store, guests, paths }: DaemonS
 
 type Findings = ResultOf<typeof guestBackupStates>[number]['findings'];
 
-/** What is missing, the most important first. */
+/** Returns the problems with a guest's backups, most important first. */
 export function findingsOf(
   { backup, test, sameDisk }: BackupState,
   gap: ResultOf<typeof guestsNotBackedUp>[number]['reason'],
@@ -196,7 +197,7 @@ export function findingsOf(
   return found;
 }
 
-/** Every node runs a job for the guests that it has. */
+/** Returns the scheduler job type for backups. Each node runs the job for its own guests. */
 export function backupJobType(services: Services): JobType {
   const { settings, tasks } = services;
   return {
@@ -215,7 +216,7 @@ export function backupJobType(services: Services): JobType {
   };
 }
 
-/** The options of a job as a call has them. */
+/** Converts a job's options to the parameters of a backup call. */
 function optionsOf(job: Section): ParamsOf<typeof backupRun> {
   const given: Record<string, string | string[]> = { node: 'local' };
   for (const key of Object.keys(backupOptions)) {
@@ -225,7 +226,10 @@ function optionsOf(job: Section): ParamsOf<typeof backupRun> {
   return requireValid(backupRun.params, given);
 }
 
-/** A job acts with all rights: who makes it needs those of the backup itself. */
+/**
+ * Authorizes and validates job settings. A job runs as root, so its author needs the permissions that the
+ * backup itself would require.
+ */
 async function demandJob(services: Services, call: Call, settings: Settings): Promise<void> {
   const { stop: _stop, ...options } = settings;
   demandBackupRights(call, options);
@@ -251,7 +255,7 @@ function withSettings(job: Section, settings: Settings): Section {
     starttime === undefined ? rest.schedule : `${dow ? `${splitList(dow).join(',')} ` : ''}${starttime}`;
   const text = (value: unknown) => (typeof value === 'boolean' ? (value ? '1' : '0') : String(value));
   const given = Object.entries({ ...rest, schedule }).filter(([, value]) => value !== undefined);
-  // A new selection of guests replaces the former one.
+  // A new guest selection mode replaces the previous one.
   const ways = ['vmid', 'pool', 'tags', 'all'] as const;
   const way = ways.find((key) => settings[key]);
   const others = way === undefined ? [] : ways.filter((key) => key !== way);

@@ -1,4 +1,4 @@
-/** Backups: runs, the configuration in a backup, and what retention removes. */
+/** Handlers for running backups, reading the guest config from a backup, and pruning. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -93,7 +93,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     const { volid, storage: name } = volumeIdOf({ volume });
     const file = parseVolumeName(parseVolumeId(volid).name);
     const content = file.kind === 'image' ? 'images' : file.content;
-    // Before anything is looked at: who may not read it does not learn whether it is there.
+    // Check permissions before accessing the storage, so that an unauthorized caller cannot learn whether the
+    // volume exists.
     const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
     demandReadVolume(call, { storage: name, content, ...owner });
     await storage.info(volid);
@@ -186,7 +187,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     check: ({ storage: to }) => storage.demandContent(to, 'backup'),
     async run({ storage: to, from, vmids, ...address }, task) {
       const folder = new NodeFolder(address, task.signal);
-      // The nodes of a cluster share the keys of their storages.
+      // All nodes of a cluster share the storage keys, so the local key also works for the other node's
+      // backups.
       const { store, paths, settings } = services;
       const key = keyOf(driverHost({ store, paths, node: settings.node }, from));
       const exclusive = () => Promise.reject(new Error('the other node writes there'));
@@ -198,7 +200,10 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   pruneHandlers(table, services);
 }
 
-/** The backup, and whose it is; `call` has to be allowed to read it. */
+/**
+ * Checks that the volume is an existing backup and returns the VMID that it belongs to. If `call` is given,
+ * also checks that the caller may read it.
+ */
 async function backupVolume(
   { storage }: Services,
   volume: string,
@@ -243,7 +248,10 @@ function pruneHandlers(table: HandlerTable, { storage }: Services): void {
   });
 }
 
-/** Administrators of the storage, and those who may back up the one guest that is meant. */
+/**
+ * Allows storage administrators to prune. If a single guest is specified, also allows users who may back up
+ * that guest.
+ */
 function demandPruneRights(call: Call, storage: string, vmid: number | undefined): void {
   if (vmid === undefined || call.can(`/storage/${storage}`, ['Datastore.Allocate']))
     return call.demand(`/storage/${storage}`, ['Datastore.Allocate']);
@@ -251,7 +259,10 @@ function demandPruneRights(call: Call, storage: string, vmid: number | undefined
   call.demand(`/vms/${vmid}`, ['VM.Backup']);
 }
 
-/** The rules of the public API; of all guests or a pool those are left out that the caller may not back up. */
+/**
+ * Checks the permissions that the public API requires for a backup. When all guests or a pool are selected,
+ * guests that the caller may not back up are skipped instead of causing an error.
+ */
 export function demandBackupRights(call: Call, params: Omit<RunParams, 'node'>): void {
   for (const key of ['tmpdir', 'dumpdir', 'script', 'job-id'] as const) {
     if (params[key] !== undefined && !call.isRoot)
@@ -269,7 +280,7 @@ export function demandBackupRights(call: Call, params: Omit<RunParams, 'node'>):
   else for (const vmid of vmidsIn(params.vmid)) call.demand(`/vms/${vmid}`, ['VM.Backup']);
 }
 
-/** How long the end of stopped backups is waited for (ms). */
+/** Maximum time in ms to wait for stopped backup tasks to exit. */
 const stopPatience = 15_000;
 
 async function stopBackups({ tasks }: Services, call: Call): Promise<void> {

@@ -1,4 +1,4 @@
-/** Single files in backups. Who may read the backup may read what is in it. */
+/** Handlers for restoring single files from backups. Permission to read a backup includes its files. */
 
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { fileRestoreDownload, fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';

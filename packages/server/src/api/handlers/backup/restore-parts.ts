@@ -1,4 +1,7 @@
-/** Parts of backups for guests that are there: who may put them back, and the work. */
+/**
+ * Tasks that restore a single disk or the config from a backup into an existing guest, and their permission
+ * checks.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { backupRestoreConfig, backupRestoreDisk } from '@ryokan/api/methods/backup/backup-restore.ts';
 import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -29,7 +32,7 @@ export function restorePartHandlers(table: HandlerTable, services: Services): vo
     if (found.content !== 'backup')
       throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
   };
-  /** Where the disk was. */
+  /** Returns the storage that held the disk when it was backed up. */
   const storageOf = (volume: string, disk: string, call: Pick<Call, 'signal'>): Promise<string> =>
     withBackup(storage, volume, async (source) => {
       const { disks } = configFromBackup(await readVmConfig(source, call.signal));

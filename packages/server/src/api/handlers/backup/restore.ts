@@ -1,4 +1,7 @@
-/** Restores: who may make a guest of which backup, and which guest may be replaced by one. */
+/**
+ * Checks for restores: whether the caller may create a guest from a backup, and whether an existing guest may
+ * be replaced.
+ */
 import { stat } from 'node:fs/promises';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -28,14 +31,17 @@ import { demandVmidFree } from '../../policy/vmid-access.ts';
 
 export interface RestoreParams {
   readonly vmid: number;
-  /** Volume id; for root@pam also a path. */
+  /** Volume ID of the backup. root@pam may also pass a file path. */
   readonly archive: string;
   readonly storage?: string | undefined;
   readonly pool?: string | undefined;
   readonly force?: boolean | undefined;
 }
 
-/** Claims the VMID, or makes sure that its guest may be replaced. `demandConfig`: rights for what the backup's guest has. */
+/**
+ * Validates a restore, then either reserves the VMID or checks that the existing guest may be replaced.
+ * `authorizeConfig` checks the permissions needed for the config in the backup.
+ */
 export async function checkRestore(
   services: Services,
   type: GuestType,
@@ -71,7 +77,7 @@ export async function checkRestore(
   return [{ name: 'guest.remove-claim', args: { vmid } }];
 }
 
-/** The backup is there, and the caller may read it. */
+/** Throws unless the backup exists and the caller may read it. */
 async function demandArchive(
   { storage }: Services,
   archive: string,
@@ -117,7 +123,9 @@ async function configIn(
   return salvageConfigFile(text).file.properties;
 }
 
-/** Backups come from other clusters, too. */
+/**
+ * Throws if one of the original storages does not exist, which can happen with a backup from another cluster.
+ */
 function demandPresent({ storage }: Services, places: readonly string[]): void {
   const known = new Set(storage.configs().map((one) => one.storage));
   const missing = places.find((one) => !known.has(one));
@@ -129,7 +137,10 @@ function demandPresent({ storage }: Services, places: readonly string[]): void {
   });
 }
 
-/** The storages that a restore fills: the chosen one, or those on which the guest had its disks. */
+/**
+ * Returns the storages that a restore writes to: the chosen storage, or else the original storages of the
+ * guest's disks.
+ */
 export async function restoredTo(
   source: BackupSource,
   type: GuestType,

@@ -1,4 +1,7 @@
-/** Creating, joining and leaving a cluster, what is looked at before, and the addresses of this node in it. */
+/**
+ * Handlers for creating, joining and leaving a cluster, the preflight checks for these operations, and this
+ * node's cluster addresses.
+ */
 import { lookup } from 'node:dns/promises';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
@@ -53,7 +56,7 @@ async function selfOf({ settings, paths }: Services, links: Links): Promise<Self
   };
 }
 
-/** etcd listens at addresses, not at names. */
+/** Resolves a link parameter to an IP address, because etcd cannot listen on a host name. */
 async function addressIn(parameter: string, text: string | undefined): Promise<string | undefined> {
   if (text === undefined) return undefined;
   const { address } = parsePropertyString(link, text);
@@ -113,7 +116,8 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
   table.onTask(clusterLeave, {
     check: () => membership.demandMember(),
     run: async ({ force }, task) => {
-      // Without the others there is nothing to look at, and one that they have removed is gone for them.
+      // Skip the checks for a forced leave, where the other nodes may be unreachable, and for a node that
+      // they have already removed.
       if (!force && membership.removed === undefined)
         await inTask(task, (report) =>
           checkDeparture(services, { name: settings.node, how: 'left' }, report),
@@ -134,7 +138,10 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
   });
 }
 
-/** Shows each result as it comes; rejects before anything changes when one is an error. */
+/**
+ * Runs preflight checks and logs each result to the task as it arrives. Rejects if any check fails, before
+ * anything is changed.
+ */
 async function inTask(
   task: TaskContext,
   look: (report: (result: Check) => void) => Promise<void>,
@@ -148,7 +155,7 @@ async function inTask(
   demandPossible(checks);
 }
 
-/** In the daemon. */
+/** Registers the handlers that run in the daemon. */
 export function clusterChangeHandlers(table: HandlerTable, services: Services): void {
   const { membership, settings } = services;
   table.on(clusterJoinCheck, async ({ 'join-token': token, link0, link1, ...target }) => {

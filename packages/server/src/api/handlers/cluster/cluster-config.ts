@@ -1,4 +1,7 @@
-/** /cluster/config: founding, joining and leaving a cluster. Tasks run in a worker, all else in the daemon. */
+/**
+ * Handlers under /cluster/config for creating, joining and leaving a cluster. Tasks run in a worker, and all
+ * other handlers run in the daemon.
+ */
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
@@ -137,7 +140,7 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
   table.on(
     clusterRemoveNode,
     async ({ node, 'with-guests': withGuests }) => {
-      // Nodes that are off learn of it when they are back.
+      // Do not wait for offline nodes. They learn of the removal when they come back.
       const offline = peers.offline();
       await membership.remove(node, withGuests ? 'left' : 'removed', (name) => !offline.includes(name));
       await renewSharedKeys(services.store);
@@ -147,10 +150,15 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
   );
 }
 
-/** Documents that those of a joining node must fit in. None of them holds a secret. */
+/**
+ * Documents that a joining node checks its own config against for conflicts. None of them contains secrets.
+ */
 const previewed = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
 
-/** Ports of a machine that do not answer from here: those of its API and of etcd, which may not run yet. */
+/**
+ * Returns the API and etcd peer endpoints of a host that are unreachable from this node. etcd may not be
+ * running on that host yet.
+ */
 async function unreachable(addresses: readonly string[], ports: readonly number[]): Promise<string[]> {
   const places = addresses.flatMap((host) => [...ports, peerPort].map((port) => ({ host, port })));
   const times = await Promise.all(places.map(({ host, port }) => reach(host, port)));
@@ -183,7 +191,8 @@ async function admit(
         'cluster.foreignNode',
       )`Only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
     );
-  // The others start anew once, for the new node as well.
+  // Do not wait for the other members to apply the removal. They restart only once, for both the removal and
+  // the new node.
   if (force && membership.hasOther(name, authority)) await membership.remove(name, 'removed', () => false);
   const { endpoints, ...admission } = await membership.admit({
     name,
@@ -211,7 +220,7 @@ async function witnessOf(members: Members) {
   if (!witness) return undefined;
   const { name, address } = witness;
   const votes = votersOf(members).includes(name) ? 1 : 0;
-  // Without a vote it runs no etcd that could answer.
+  // A witness without a vote does not run etcd, so there is nothing to probe.
   const time = votes === 0 ? undefined : await reach(address, clientPort, true);
   return { name, address, votes, online: time === undefined ? 0 : 1 } as const;
 }

@@ -1,4 +1,4 @@
-/** How the members of etcd are, and what nodes do when the cluster's configuration was restored. */
+/** Handlers for the health of the etcd members, and for following a restore of the cluster config. */
 import { clusterFollow, clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
 import type { MemberHealth } from '../../../cluster/etcd/health.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -20,7 +20,7 @@ export function clusterHealthHandlers(table: HandlerTable, { care, membership }:
   });
 }
 
-/** The one that a majority follows. */
+/** Returns the name of the member that a majority reports as its leader. */
 function leaderOf(members: readonly MemberHealth[]): string | undefined {
   const leads = ({ state }: MemberHealth) =>
     state !== undefined &&

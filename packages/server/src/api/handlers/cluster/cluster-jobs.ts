@@ -1,4 +1,4 @@
-/** Handlers for jobs that run at set times. */
+/** Handlers for scheduled jobs. */
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
@@ -33,7 +33,9 @@ import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 const type = 'realm-sync';
-/** What a job keeps for its runs, and what may be removed from it. */
+/**
+ * Sync options that a job passes to each run. `optionalKeys` lists the keys that can be deleted from a job.
+ */
 const syncKeys = ['scope', 'enable-new', 'remove-vanished'] as const;
 const optionalKeys: readonly string[] = [...syncKeys, 'enabled', 'comment'];
 
@@ -69,7 +71,7 @@ export function jobHandlers(table: HandlerTable, { store }: Services): void {
   });
 }
 
-/** What a job of realm-sync does when its time comes. */
+/** Returns the scheduler job type that starts a realm sync when a job is due. */
 export function realmSyncJobType({ tasks }: Services): JobType {
   return {
     type,
@@ -86,7 +88,7 @@ export function realmSyncJobType({ tasks }: Services): JobType {
   };
 }
 
-/** The rule of the sync itself: a job acts with all rights. */
+/** Requires the same permissions as running the sync directly, because a job runs as root. */
 function demandSync(job: Section, call: Call): void {
   call.demand(`/access/realm/${sectionValue(job, 'realm') ?? ''}`, ['Realm.AllocateUser']);
   call.demand('/access/groups', ['User.Modify']);
@@ -138,7 +140,7 @@ function upcoming(schedule: string, start: number, count: number): { timestamp: 
   return found;
 }
 
-/** `Sat Nov 21 20:00:00 2026`, as clients of the public API know it. */
+/** Formats a time as clients of the public API expect: `Sat Nov 21 20:00:00 2026`. */
 function utcText(time: number): string {
   const [day, date, month, year, clock] = new Date(time).toUTCString().replace(',', '').split(' ');
   return `${day} ${month} ${String(Number(date)).padStart(2)} ${clock} ${year}`;

@@ -1,4 +1,7 @@
-/** Resource mappings: reading by users who may use one, changing by administrators of mappings. */
+/**
+ * Handlers for resource mappings. Users who may use a mapping can read it, and mapping administrators can
+ * change it.
+ */
 
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -88,7 +91,10 @@ function rowOf(section: Section) {
   };
 }
 
-/** As it was before it became one line of the document; what somebody has typed there by hand stays as it is. */
+/**
+ * Decodes a description that was URL-encoded to fit on one config line. Returns manually edited text
+ * unchanged if it cannot be decoded.
+ */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
@@ -105,7 +111,7 @@ interface Values {
   readonly 'live-migration-capable'?: boolean | undefined;
 }
 
-/** Lines for what the call brings; what it does not name stays. */
+/** Converts the request's values to config lines. Keys that the request omits are left unchanged. */
 function linesOf(kind: MappingKind, values: Values): Record<string, readonly string[]> {
   const { description, map } = values;
   if (map) demandConsistent(kind, map);
@@ -117,7 +123,9 @@ function linesOf(kind: MappingKind, values: Values): Record<string, readonly str
   };
 }
 
-/** Directories of the node are given away here: each has to be one that the caller may give. */
+/**
+ * A directory mapping exposes host directories to guests, so check that the caller may grant each of them.
+ */
 async function demandFolders(
   kind: MappingKind,
   services: DaemonServices,

@@ -1,4 +1,7 @@
-/** Version, resources, tasks of the datacenter, next free VMID, options, live events. */
+/**
+ * Handlers for the version, cluster resources and tasks, the next free VMID, datacenter options and live
+ * events.
+ */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   backupInfoIndex,
@@ -38,7 +41,10 @@ import { StreamReply } from '../../dispatcher.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { maySeeTask, taskRow, visibleTasks } from '../../policy/task-access.ts';
 
-/** What every login may read, because the interface needs it. A proxy's URL, for one, can hold a password. */
+/**
+ * Options that any logged-in user may read, because the UI needs them. Other options can be sensitive. For
+ * example, a proxy URL may contain a password.
+ */
 const openOptions: ReadonlySet<string> = new Set([
   'console',
   'keyboard',
@@ -47,7 +53,7 @@ const openOptions: ReadonlySet<string> = new Set([
   'tag-style',
   'user-tag-access',
 ]);
-/** Options are kept as text; some are numbers to clients. */
+/** Converts numeric options, which are stored as strings, to the numbers that clients expect. */
 const typed = (options: Options) =>
   Object.fromEntries(
     Object.entries(options).map(([key, value]) => [key, numeric.has(key) ? Number(value) : value]),
@@ -119,10 +125,10 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
   });
 }
 
-/** Rows of /cluster/tasks. */
+/** Maximum number of rows that /cluster/tasks returns. */
 const shownTasks = 50;
 
-/** Running ones first, then the newest. */
+/** Sorts running tasks first, then by start time with the newest first. */
 const byState = (a: TaskRow, b: TaskRow): number =>
   Number(b.endtime === undefined) - Number(a.endtime === undefined) || b.starttime - a.starttime;
 

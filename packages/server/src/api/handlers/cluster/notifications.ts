@@ -1,4 +1,4 @@
-/** Targets and matchers of notifications. */
+/** Handlers for notification targets and matchers. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   endpointIndex,
@@ -138,7 +138,7 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
   ]);
 }
 
-/** A value is a line, a list a line for each of its values. */
+/** Converts values to config lines. An array produces one line per element. */
 function linesOf(values: Values): Record<string, string[] | undefined> {
   const text = (value: unknown) => (typeof value === 'boolean' ? (value ? '1' : '0') : String(value));
   return Object.fromEntries(
@@ -163,7 +163,7 @@ function shown({ id, lines }: Section) {
   return { ...values, name: id };
 }
 
-/** Rules that could never match are refused, with what they should look like. */
+/** Rejects match rules that could never match. The error includes an example of a valid rule. */
 function demandRules(values: Values): void {
   const each = (key: string, isRight: (text: string) => boolean, example: string) => {
     const wrong = ((values[key] as readonly string[] | undefined) ?? []).find((text) => !isRight(text));

@@ -1,5 +1,6 @@
 /**
- * Whether a guest's rules hold now, for people: switches, network devices, what is broken, what the kernel cannot do.
+ * Reports whether a guest's firewall rules are in effect: the enable flags, the filtered network devices,
+ * config problems and kernel limitations.
  */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
@@ -20,7 +21,8 @@ export function guestFirewallStatus(
   const found = [
     ...(state.failure === undefined ? [] : [state.failure]),
     ...state.problems.filter((one) => one.vmid === vmid || one.vmid === 0).map(({ text }) => text),
-    // Of a guest that does not run, or whose firewall is off, nothing has been compiled.
+    // Also check the config directly, because rules are not compiled for a guest that is stopped or has its
+    // firewall disabled.
     ...documentProblems(own).map(
       ({ line, text }) => msg('firewall.problemInLine')`${guestFirewall(vmid)} line ${line}: ${text}`,
     ),

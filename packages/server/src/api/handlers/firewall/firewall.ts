@@ -1,4 +1,7 @@
-/** The firewall of guests, of the datacenter and of this node: one implementation for all levels, see network/firewall. */
+/**
+ * Firewall handlers for guests, the datacenter and this node. All levels share one implementation. See
+ * network/firewall.
+ */
 import {
   clusterFirewall as cluster,
   containerFirewall as container,
@@ -42,17 +45,22 @@ import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 import { reachabilityCheck } from '../../policy/firewall-lockout.ts';
 import { guestFirewallStatus } from './firewall-status.ts';
 
-/** What a level's paths name. */
+/** Path parameters that identify the node, guest or security group. */
 type PathParams = Readonly<{ node?: string; vmid?: number; group?: string }>;
 
-/** One level: where its document is. */
+/** A firewall level, which determines the config document to use. */
 interface Level {
-  /** Throws what clients expect when there is no such guest. */
+  /**
+   * Returns the path of the config document. Throws the error that clients expect if the guest does not
+   * exist.
+   */
   readonly path: (params: PathParams) => string;
   readonly owner: rules.RuleList['owner'];
 }
 
-/** Of records: their levels' own parameters are left open, see PathParams. */
+/**
+ * Empty parameter set for method definitions. Level-specific parameters are typed as `PathParams` instead.
+ */
 type None = Record<never, never>;
 
 export function firewallHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -83,7 +91,10 @@ export function firewallHandlers(table: HandlerTable, services: DaemonServices):
   table.on(nodeMethods.index, () => childrenOf(nodeMethods.index, 'name'));
 }
 
-/** VMs and containers alike; which of them says the type of the document. */
+/**
+ * Registers the firewall handlers for VMs or containers. `type` selects which kind of guest config must
+ * exist.
+ */
 function guestHandlers(
   table: HandlerTable,
   services: DaemonServices,
@@ -167,7 +178,9 @@ function groupHandlers(table: HandlerTable, services: DaemonServices, handlers: 
   });
 }
 
-/** Handlers of one kind of records, for any level. */
+/**
+ * Registers the handlers for one group of methods (rules, aliases, IP sets and so on) at any firewall level.
+ */
 class LevelHandlers {
   constructor(
     private readonly table: HandlerTable,
@@ -294,7 +307,7 @@ class LevelHandlers {
     );
   }
 
-  /** `vmidOf`: whose packets; 0 is the node itself. */
+  /** `vmidOf` returns the guest whose packet log is read, or 0 for the node itself. */
   log<P extends TProperties>(
     record: ReturnType<typeof logMethod<P>>,
     vmidOf: (params: PathParams) => number,
@@ -316,7 +329,10 @@ class LevelHandlers {
     return readDocument(this.services.store, level.path(params));
   }
 
-  /** Stores a change; where it is about nodes, only if the caller can still come in afterwards. */
+  /**
+   * Stores a change. A change that affects nodes is stored only if the caller can still reach the API
+   * afterward.
+   */
   private async change(
     level: Level,
     params: PathParams,
@@ -337,7 +353,10 @@ class LevelHandlers {
     return null;
   }
 
-  /** What names in rules of a document can mean. The network behind `local_network` matters to the loader only. */
+  /**
+   * Returns the documents in which a rule's aliases and IP sets are looked up. `local_network` gets a
+   * placeholder value, because only the rule loader needs the real network.
+   */
   private names(level: Level, document: FirewallDocument) {
     const stored =
       level.owner === 'guest' || level.owner === 'node'

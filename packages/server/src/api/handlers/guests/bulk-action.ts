@@ -1,4 +1,4 @@
-/** Handlers for actions on many guests of the cluster. */
+/** Handlers for cluster-wide bulk actions on guests. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
@@ -22,7 +22,7 @@ import type { Services } from '../../../guests/core/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-/** The caller must have the privilege over each guest named, or with none named over all. */
+/** Requires the privilege on each listed guest, or on `/` if no guests are listed. */
 function demandGuests(call: Call, vms: readonly number[] | undefined, privilege: Privilege): void {
   if (!vms) return call.demand('/', [privilege]);
   for (const vmid of vms) call.demand(`/vms/${vmid}`, [privilege]);
@@ -159,7 +159,8 @@ function balanceHandler(table: HandlerTable, services: Services, demandTarget: (
         const now = await callOwnNode<Balance>(services, call, task.signal);
         return now.moves.map(({ vmid, target }) => [vmid, target] as const);
       };
-      // One after the other, in the order of the plan: each step is better than the one before.
+      // Migrate sequentially in plan order, because each move improves on the balance left by the previous
+      // one.
       for (const [vmid, target] of moves ? read(moves) : await plan()) {
         if (guestOwner(services.store, vmid)?.node === target) continue;
         task.log(msg('ha.rebalances')`migrating guest ${vmid} to node '${target}'`);
@@ -169,7 +170,7 @@ function balanceHandler(table: HandlerTable, services: Services, demandTarget: (
   });
 }
 
-/** Only the daemon answers questions. */
+/** Registers the directory listings, which only the daemon serves. */
 export function bulkIndexHandlers(table: HandlerTable): void {
   table.on(bulkIndex, () => childrenOf(bulkIndex, 'name'));
   table.on(bulkGuestIndex, () => childrenOf(bulkGuestIndex, 'name'));

@@ -1,4 +1,4 @@
-/** Opening consoles: screens and serial ports of guests, shells of the node. */
+/** Handlers that open VM displays, VM serial consoles and node shells. */
 
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -15,12 +15,13 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-/** Seconds within which a requested screen must be opened. */
+/** Time in seconds within which the client must connect to a requested display. */
 const vncPasswordLife = 30;
 
 /**
- * Passwords of screens. QEMU knows one for a guest: a caller that asks while an earlier one may still be connecting
- * gets the same, so that neither finds himself refused. It keeps nobody out whom the console's ticket would let in.
+ * Generates VNC passwords. QEMU holds only one password per VM, so while an earlier caller may still be
+ * connecting, later callers get the same password and neither is refused. Sharing it is safe, because the
+ * console ticket already controls access.
  */
 class VncPasswords {
   private readonly given = new Map<number, { readonly password: string; readonly until: number }>();
@@ -37,13 +38,13 @@ class VncPasswords {
 export interface NewConsole {
   /** ACL path. */
   readonly path: string;
-  /** Type and id of its task. */
+  /** Type and ID of the console's task. */
   readonly type: string;
   readonly id: string;
   readonly target: ConsoleTarget;
 }
 
-/** A console is a task as long as it is open. */
+/** Creates a console session, along with a task that runs for as long as the console is open. */
 export function openConsole(
   { consoles, tasks }: DaemonServices,
   call: Call,
@@ -71,7 +72,8 @@ export function consoleHandlers(table: HandlerTable, services: DaemonServices): 
     demandScreen(vmid);
     const { vnc } = qemuRunPaths(services.paths, vmid);
     const opened = open(call, `/vms/${vmid}`, 'vncproxy', String(vmid), unixTarget(vnc, false));
-    // VNC passwords have 8 characters; clients that ask for none of their own use the ticket.
+    // VNC passwords are limited to 8 characters. Clients that do not request a generated password use the
+    // ticket.
     const password = params['generate-password'] ? vncPasswords.of(vmid) : opened.ticket;
     const qmp = await services.monitor.connection(vmid);
     await qmp.execute('set_password', { protocol: 'vnc', password });

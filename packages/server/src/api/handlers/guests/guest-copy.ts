@@ -1,4 +1,4 @@
-/** Clones and disks that move: what the daemon checks first for every kind of guest. */
+/** Checks that the daemon runs before cloning a guest or moving a disk. Shared by VMs and containers. */
 
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -27,7 +27,10 @@ interface CloneParams {
   readonly target?: string | undefined;
 }
 
-/** Claims the VMID of a clone, when there is nothing against it. `demandRights`: what a caller needs for this one. */
+/**
+ * Validates a clone request and reserves the new VMID. `authorizeClone` checks the permissions specific to
+ * this clone.
+ */
 export async function checkClone(
   services: Services,
   type: GuestType,
@@ -51,12 +54,15 @@ export async function checkClone(
   return [{ name: 'guest.remove-claim', args: { vmid: newid } }];
 }
 
-/** Where a clone's volumes are. */
+/** Returns the storages that will hold a clone's volumes. */
 export function storagesOf({ full, copies, disks }: ClonePlan): string[] {
   return full ? copies.map((copy) => copy.storage) : disks.map((disk) => parseVolumeId(disk.volid).storage);
 }
 
-/** Administrators of the storages may exceed their limits. */
+/**
+ * Returns a function that computes the bandwidth limit for a set of storages. Administrators of those
+ * storages may exceed the configured limits.
+ */
 export function limitOf(
   services: Services,
   user: string,
@@ -70,7 +76,7 @@ export function limitOf(
   };
 }
 
-/** Between which storages a migration copies: where the guest has local volumes, and where they go. */
+/** Returns the source and target storages of the guest's local volumes in a migration. */
 export function migratedBetween(
   { store, storage, settings }: Services,
   kind: GuestKind,
@@ -85,7 +91,7 @@ export function migratedBetween(
 
 interface MoveParams {
   readonly vmid: number;
-  /** Configuration key. */
+  /** Config key of the disk. */
   readonly disk: string;
   readonly storage?: string | undefined;
   readonly format?: string | undefined;
@@ -98,7 +104,10 @@ interface MoveParams {
 
 type MoveWish = ({ kind: 'move' } & MoveRequest) | ({ kind: 'reassign' } & ReassignRequest);
 
-/** To another storage, or to another guest: one of the two. */
+/**
+ * Parses the parameters as either a move to another storage or a reassignment to another guest. Exactly one
+ * must be specified.
+ */
 export function moveWish(params: MoveParams): MoveWish {
   const { vmid, disk, storage, digest, targetDisk, 'target-vmid': targetVmid } = params;
   if (targetVmid === undefined) {
@@ -121,7 +130,10 @@ export function moveWish(params: MoveParams): MoveWish {
   return { kind: 'reassign', vmid, disk, targetVmid, targetDisk, digest, targetDigest };
 }
 
-/** `planMove` throws what forbids a move to another storage. */
+/**
+ * Checks permissions and validates a disk move or reassignment. `planMove` throws if the disk cannot be moved
+ * to the other storage.
+ */
 export async function checkMove(
   services: Services,
   operations: ReassignOperations,

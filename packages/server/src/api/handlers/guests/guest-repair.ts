@@ -1,4 +1,4 @@
-/** Repairing the configuration document of a guest. */
+/** Handlers for repairing a damaged guest config. */
 
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcDocument, qemuDocument } from '@ryokan/api/methods/guests/guest-repair.ts';
@@ -40,7 +40,8 @@ function handlersOf(table: HandlerTable, services: DaemonServices, type: GuestTy
     await locks.with(`${type}-${vmid}`, async () => {
       const guest = salvage(vmid);
       if (digest !== undefined && digest !== guest.digest) throw digestMismatch();
-      // Raw lines of LXC have no option of their own, and can do anything on the node: root edits them here.
+      // Raw LXC lines have no API option and can do anything on the node. Root edits them here, even if the
+      // config is not damaged.
       const editable = type === 'lxc' && call.isRoot;
       if (guest.problems.length === 0 && !editable) {
         throw new RyokanError(
@@ -69,7 +70,10 @@ function readRepaired(text: string): GuestConfigFile {
   );
 }
 
-/** A repair is no way around the rights that single options need; what is no option is root's to change. */
+/**
+ * Converts a repair into a config change, so that the usual per-option permissions apply. Only root may
+ * change pending changes, snapshots and special sections.
+ */
 function repairChange(call: Call, before: GuestConfigFile, after: GuestConfigFile): ConfigChange {
   const others = ({ pending, snapshots, special }: GuestConfigFile) =>
     JSON.stringify([pending, snapshots, special]);

@@ -1,4 +1,4 @@
-/** Snapshots: what the calls of every kind of guest do. */
+/** Snapshot handler logic shared by VMs and containers. */
 import type { GuestType } from '../../../guests/core/guest-store.ts';
 import { changeFile, demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
@@ -9,7 +9,7 @@ interface SnapshotParams {
   readonly snapname: string;
 }
 
-/** Changes the notes of a snapshot; an empty text removes them. */
+/** Updates the description of a snapshot. An empty string removes it. */
 export async function describeSnapshot(
   { store, settings }: Services,
   type: GuestType,
@@ -25,7 +25,7 @@ export async function describeSnapshot(
   return null;
 }
 
-/** What forbids the removal of a snapshot, said before a task is made. */
+/** Throws if the snapshot cannot be removed. Runs before the task is created. */
 export function demandSnapshotRemovable(
   { store, settings }: Services,
   type: GuestType,

@@ -1,6 +1,6 @@
 /**
- * Guests under high availability are started, stopped and migrated by the HA manager: it would undo what users do past it. So these
- * calls become requests to it.
+ * Turns start, stop and migrate calls for HA guests into requests to the HA manager, which would revert any
+ * change that bypassed it.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
@@ -35,7 +35,7 @@ const requests: ReadonlyMap<string, (params: Params) => Redirection> = new Map([
   ),
 ]);
 
-/** With those parameters that the request takes. */
+/** Builds a redirection to `method`, keeping only the parameters that the method accepts. */
 const to = (method: unknown, params: Params): Redirection => {
   const { properties } = (method as Method).params;
   const taken = Object.entries(params).filter(
@@ -44,7 +44,10 @@ const to = (method: unknown, params: Params): Redirection => {
   return { method: method as Method, params: Object.fromEntries(taken) };
 };
 
-/** Undefined: the call does what it says. Throws when rules forbid a migration. */
+/**
+ * Returns the HA request that replaces the call, or undefined if the call should run as requested. Throws if
+ * an HA rule forbids the migration.
+ */
 export function haRedirection(
   services: DaemonServices,
   method: Method,

@@ -1,4 +1,4 @@
-/** Tasks that ask the HA manager for something. */
+/** Tasks that submit requests to the HA manager. */
 import { haRequestMigrate, haRequestStart, haRequestStop } from '@ryokan/api/methods/ha/ha-requests.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../../guests/core/services.ts';

@@ -1,4 +1,4 @@
-/** Handlers for the state of HA, commands for it as a whole, and what it would do. */
+/** Handlers for the HA status, cluster-wide HA commands and forecasts. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   haArm,
@@ -26,7 +26,7 @@ import { demandNode } from './ha.ts';
 
 type StatusRow = ResultOf<typeof haStatus>[number];
 
-/** Seconds after which a status that is renewed all the time is no sign of life any more. */
+/** Age in seconds after which a periodically refreshed status is considered stale. */
 const staleAfter = 60;
 
 export function haStatusHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -65,7 +65,7 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
   };
   table.on(haWhatIf, async ({ node }) => {
     demandNode(services, node);
-    // Copies of guests are as old as they are now: their node brings none up to date when it fails.
+    // Use replicas in their current state, because a failed node cannot update them.
     const obstacle = (sid: string, other: string) => nodeObstacle(services, vmidOf(sid), other);
     const result = await forecast({ ...presentState(services), obstacle }, node);
     return {
@@ -95,7 +95,7 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
   });
 }
 
-/** The cluster as HA sees it now. */
+/** Returns the current cluster state as HA sees it. */
 export function presentState(services: DaemonServices): Present {
   const { env } = services.ha;
   const { members } = services.membership;
@@ -219,13 +219,13 @@ function serviceRows({ ha }: DaemonServices, manager: ManagerStatus | undefined)
   });
 }
 
-/** `Mon Nov 21 07:23:29 2016` */
+/** Formats a time like `Mon Nov 21 07:23:29 2016`. */
 function timeText(seconds: number): string {
   const [day, month, date, year, time] = new Date(seconds * 1000).toString().split(' ');
   return `${day} ${month} ${String(Number(date)).padStart(2)} ${time} ${year}`;
 }
 
-/** What `status/current` of a guest says about HA. */
+/** Returns the `ha` field of a guest's `status/current` response. */
 export function haOf({ ha }: DaemonServices, vmid: number) {
   const service = [...ha.env.configuration().services.values()].find(({ sid }) => vmidOf(sid) === vmid);
   if (!service) return { managed: 0 as const };

@@ -1,4 +1,4 @@
-/** The API of high availability on documents in memory. */
+/** Tests the HA API against an in-memory store. */
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import {
   haMigrate,

@@ -1,4 +1,4 @@
-/** Handlers for HA resources, rules, and groups of the old form. */
+/** Handlers for HA resources, rules and legacy groups. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import {
@@ -121,7 +121,7 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
     });
 }
 
-/** 'enabled' is an old spelling. */
+/** Normalizes the state 'enabled', a legacy alias of 'started'. */
 const stateValues = <O extends { readonly state?: string }>(options: O): O =>
   options.state === 'enabled' ? { ...options, state: 'started' } : options;
 

@@ -1,4 +1,4 @@
-/** Opening consoles of containers: terminals, and pictures of terminals for clients that speak VNC. */
+/** Handlers that open container consoles, either as a terminal or rendered for VNC clients. */
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcTermproxy, lxcVncproxy, lxcVncwebsocket } from '@ryokan/api/methods/lxc/lxc-consoles.ts';
 import type { ConsoleTarget } from '../../../console/sessions.ts';
@@ -11,7 +11,7 @@ import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { openConsole } from '../guests/consoles.ts';
 
-/** Pixels of a screen whose size was not asked for: 100 columns, 30 rows. */
+/** Default screen size in pixels, which fits 100 columns and 30 rows. */
 const defaultSize = { width: 800, height: 480 };
 
 export function lxcConsoleHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -53,10 +53,10 @@ export function lxcConsoleHandlers(table: HandlerTable, services: DaemonServices
   });
 }
 
-/** The program behind a console, by the option cmode. */
+/** Returns the program and arguments for a console, based on the `cmode` option. */
 function consoleProgram(cmode: string | undefined, name: readonly string[]): [string, string[]] {
   if (cmode === 'shell') return ['lxc-attach', [...name, '--clear-env']];
-  // No key leads out of the console: the window is closed instead.
+  // Disable the escape key. Users leave the console by closing the window.
   const terminal = cmode === 'console' ? ['--tty', '0'] : [];
   return ['lxc-console', [...name, '--escape=-1', ...terminal]];
 }

@@ -1,4 +1,7 @@
-/** Clones of containers, volumes that move: what the daemon checks first and what a worker then does. */
+/**
+ * Tasks for cloning containers and moving their volumes. The daemon runs the checks, and a worker does the
+ * work.
+ */
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcClone, lxcMoveVolume, lxcTemplate } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -46,7 +49,10 @@ export function lxcCopyHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** At once and not as a task, as the public API has it: no data moves. */
+/**
+ * Converts a container to a template synchronously, as in the public API. No task is needed, because no data
+ * is moved.
+ */
 export function lxcTemplateHandler(table: HandlerTable, services: DaemonServices): void {
   table.on(lxcTemplate, async ({ vmid }, call) => {
     await withUndo(services, call, (context) =>
@@ -56,7 +62,10 @@ export function lxcTemplateHandler(table: HandlerTable, services: DaemonServices
   });
 }
 
-/** Space for each new volume, and the bridges that the clone is connected to. */
+/**
+ * Checks that the caller may allocate space for each new volume and use each bridge that the clone connects
+ * to.
+ */
 function demandCloneRights(call: Call, plan: ClonePlan): void {
   for (const storage of new Set(storagesOf(plan))) {
     call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);

@@ -1,4 +1,4 @@
-/** Snapshots of containers. */
+/** Handlers for container snapshots. */
 import {
   lxcSnapshotConfig,
   lxcSnapshotDescribe,

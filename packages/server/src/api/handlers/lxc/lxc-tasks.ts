@@ -1,4 +1,4 @@
-/** Tasks on containers: what the daemon checks first and what a worker then does. */
+/** Container tasks. The daemon runs the checks, and a worker does the work. */
 
 import { ParameterError, textOf } from '@ryokan/api/errors.ts';
 import {
@@ -148,18 +148,21 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** What of the node's networks a restored container reaches. */
+/** Checks that the caller may use the bridges of a restored container. */
 export function demandNetDevices(call: Call, properties: Readonly<Record<string, string>>): void {
   for (const [key, text] of Object.entries(properties))
     if (/^net\d+$/.test(key)) demandNetDeviceBridge(call, key, text);
 }
 
-/** Keys for root inside; throws for what are none. */
+/** Returns the SSH public keys for the container's root user. Throws if a key is invalid. */
 function keysOf({ 'ssh-public-keys': text }: { readonly 'ssh-public-keys'?: string | undefined }) {
   return text === undefined ? undefined : requireSshKeys('ssh-public-keys', text);
 }
 
-/** The container stands, so a failing start is a warning of the creation; what it left is taken back here. */
+/**
+ * Starts a newly created container. Creation has already succeeded, so a failed start is only a warning, and
+ * its partial changes are rolled back here.
+ */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {
     await containerLock(services, vmid, task, () => startContainer(services, vmid, {}, task));
@@ -172,7 +175,7 @@ async function startCreated(services: Services, vmid: number, task: TaskContext)
   }
 }
 
-/** Undefined when nothing limits it. */
+/** Returns a throttle for the restore bandwidth limit, or undefined if there is no limit. */
 function paceOf(
   services: Services,
   bwlimit: number | undefined,
@@ -229,7 +232,10 @@ function powerHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** Ends the shutdowns of a container that wait for it, as far as the caller may; they hold its lock. */
+/**
+ * Stops the container's running shutdown tasks, which hold its lock. Skips tasks that the caller may not
+ * stop.
+ */
 async function endShutdowns(services: Services, vmid: number, call: Call): Promise<void> {
   const { tasks } = services;
   const { rows } = tasks.list({ source: 'active', vmid, typefilter: 'vzshutdown' });

@@ -1,4 +1,4 @@
-/** Tasks on the volumes of containers: rescan, trim, check, mount. */
+/** Tasks that rescan, trim, check and mount container volumes. */
 import { lxcCheck, lxcMount, lxcRescan, lxcTrim, lxcUnmount } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';

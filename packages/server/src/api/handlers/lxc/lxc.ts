@@ -1,4 +1,4 @@
-/** Questions about containers and quick changes; tasks stand in lxc-tasks.ts. */
+/** Container queries and synchronous updates. See lxc-tasks.ts for long-running operations. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
@@ -104,7 +104,10 @@ const numericKeys: ReadonlySet<string> = new Set(
   ),
 );
 
-/** Numbers as JSON numbers, raw lines of LXC as pairs, everything else as text: what clients expect. */
+/**
+ * Converts config values to the types that clients expect. Numeric options become numbers, raw LXC lines
+ * become key-value pairs, and all other values stay strings.
+ */
 export function typedValues(values: ConfigProperties): Record<string, unknown> {
   const { lxc, ...rest } = values;
   const typed: Record<string, unknown> = {};
@@ -122,7 +125,7 @@ function rawPair(line: string): [string, string] {
 
 function statusHandlers(table: HandlerTable, services: DaemonServices): void {
   const { containers, guests, resources, sampler, settings, store } = services;
-  // The index has the guests of all nodes.
+  // The guest index includes the guests of all nodes.
   const isMine = (guest: GuestSummary | undefined) => guest?.type === 'lxc' && guest.node === settings.node;
   const demandGuest = (vmid: number) => {
     if (!isMine(guests.get(vmid))) readGuest(store, 'lxc', settings.node, vmid);

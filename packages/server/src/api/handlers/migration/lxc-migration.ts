@@ -1,4 +1,4 @@
-/** Migration of containers between the nodes of a cluster: both nodes' part. */
+/** Handlers for container migration within a cluster, for both the source and the target node. */
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcArrival, lxcLanding, lxcMigrate, lxcSent } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
@@ -20,7 +20,7 @@ import {
   storagePairs,
 } from './qemu-migration.ts';
 
-/** Seconds, as in Proxmox VE. */
+/** Default shutdown timeout in seconds, the same as in Proxmox VE. */
 const defaultTimeout = 180;
 
 export function lxcMigrationHandlers(table: HandlerTable, services: Services): void {

@@ -1,4 +1,7 @@
-/** What a migration would take along, and which nodes a guest can move to. Only the daemon knows what rules of HA say. */
+/**
+ * Migration precondition handlers, which report what a migration would transfer and which nodes can accept
+ * the guest. They run in the daemon, because only the daemon can evaluate HA rules.
+ */
 import { lxcMigratePrecondition } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigratePrecondition } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { type GuestType, readGuest, type StoredGuest } from '../../../guests/core/guest-store.ts';
@@ -78,7 +81,7 @@ interface Obstacles {
 interface CheckedNodes {
   readonly allowed: string[];
   readonly notAllowed: Record<string, Obstacles>;
-  /** Guests under HA that move along. */
+  /** HA guests that would migrate together with this guest. */
   readonly dependent: { 'dependent-ha-resources'?: string[] };
 }
 

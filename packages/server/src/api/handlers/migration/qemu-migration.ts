@@ -1,4 +1,4 @@
-/** Migration of VMs between the nodes of a cluster: both nodes' part. */
+/** Handlers for VM migration within a cluster, for both the source and the target node. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -34,7 +34,7 @@ import { limitOf, migratedBetween } from '../guests/guest-copy.ts';
 
 type MigrateParams = ParamsOf<typeof qemuMigrate>;
 
-/** Milliseconds that the guest may stand still, where its configuration says nothing. */
+/** Maximum downtime in ms during live migration, unless the VM config sets `migrate_downtime`. */
 const defaultDowntime = 100;
 
 const settings = Type.Object({
@@ -42,7 +42,7 @@ const settings = Type.Object({
   network: Type.Optional(Type.String()),
 });
 
-/** What datacenter.cfg says of migrations: `type=insecure,network=10.0.0.0/24`. */
+/** Returns the migration settings from datacenter.cfg, such as `type=insecure,network=10.0.0.0/24`. */
 export function migrationSettings({ store }: Pick<Services, 'store'>): {
   readonly type?: string | undefined;
   readonly network?: string | undefined;
@@ -108,7 +108,9 @@ export function demandTarget({ membership, settings: { node } }: Services, targe
     throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
 }
 
-/** What could lead the guest's memory past the protection of the cluster's network. */
+/**
+ * Restricts options to root if they could send the guest's memory unencrypted or outside the cluster network.
+ */
 function demandRootOptions(params: MigrateParams, call: Call): void {
   for (const key of ['migration_type', 'migration_network', 'force'] as const) {
     if (params[key] !== undefined && !call.isRoot)
@@ -116,7 +118,7 @@ function demandRootOptions(params: MigrateParams, call: Call): void {
   }
 }
 
-/** The job whose copy the new node has. */
+/** Returns the replication job that has already synced the guest to the target node, if any. */
 const replicationTo = (
   { store }: Services,
   { vmid, target }: Pick<MigrateParams, 'vmid' | 'target'>,
@@ -129,7 +131,10 @@ const replicationTo = (
       replicationState(store, job.id).lastSync > 0,
   );
 
-/** How the new node gets its copy of the guest, or brings it up to date. Undefined: it has none, and needs none. */
+/**
+ * Returns the step that creates or updates the guest's replica on the target node. Returns undefined if the
+ * target has no replica and needs none.
+ */
 export async function replicationFor(
   services: Services,
   type: GuestType,
@@ -141,7 +146,7 @@ export async function replicationFor(
   return (await needsCopyFirst(services, type, params.vmid)) ? copyFirst(services, params, task) : undefined;
 }
 
-/** Volumes of which the new node has a copy when the guest moves. */
+/** Returns the volumes that will already have a replica on the target node when the guest migrates. */
 export async function copiesFor(
   services: Services,
   type: GuestType,
@@ -165,7 +170,10 @@ async function requestOf(services: Services, params: MigrateParams): Promise<Mig
   };
 }
 
-/** `pool`, `local:pool,ssd:fast`; `1` keeps all names. */
+/**
+ * Parses a storage mapping. The value is either a single target (`pool`), a list of pairs
+ * (`local:pool,ssd:fast`), or `1` to keep all storage names.
+ */
 export function storagePairs(text: string | undefined): ReadonlyMap<string, string> {
   if (text === undefined || text === '1') return new Map();
   return new Map(

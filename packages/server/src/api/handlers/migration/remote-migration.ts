@@ -1,4 +1,4 @@
-/** Guests that leave for another cluster, and those that arrive from one. */
+/** Handlers for migrating guests to and from another cluster. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -40,9 +40,9 @@ import { demandVmidFree } from '../../policy/vmid-access.ts';
 import { limitOf } from '../guests/guest-copy.ts';
 import { storagePairs } from './qemu-migration.ts';
 
-/** Seconds, as in Proxmox VE. */
+/** Default shutdown timeout in seconds, the same as in Proxmox VE. */
 const defaultTimeout = 180;
-/** Tickets of tunnels are bound to a socket instead of a port. */
+/** Tunnel tickets are bound to a socket path instead of a port. */
 const noPort = 0;
 const ticketPath = (socket: string): string => `/socket/${socket}`;
 
@@ -132,14 +132,14 @@ function optionsOf(
   };
 }
 
-/** What the caller's token may do counts for each thing that arrives. */
+/** Returns checks that authorize each incoming volume and config against the caller's permissions. */
 function rightsOf(services: Services, kind: GuestKind, vmid: number, user: string): TunnelRights {
   const { signal } = new AbortController();
   const call = createCall(services, { user, remote: 'tunnel', source: { signal } });
   return {
     demandStorage: (storage) => call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']),
     demandConfig(properties: ConfigProperties) {
-      // Facts about the guest that nobody chooses.
+      // Exclude generated metadata, which users do not set and which needs no privilege.
       const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
       const change = { set, delete: [], revert: [], force: false };
       if (kind.type === 'lxc') demandLxcCreate(call, { vmid }, change);

@@ -1,4 +1,4 @@
-/** Handlers for replication jobs, and what daemon and workers have of them. */
+/** Handlers for replication jobs and their tasks. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
@@ -48,7 +48,7 @@ import type { Call, HandlerTable } from '../../handler-table.ts';
 const guestOf = (id: string): number => Number(id.split('-')[0]);
 const mayReplicate = (call: Call, id: string): void => call.demand(`/vms/${guestOf(id)}`, ['VM.Replicate']);
 
-/** Handlers that daemon and workers have. */
+/** Registers the task handlers, which both the daemon and the workers need. */
 export function replicationTaskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(nodeReplicationRun, {
     check({ id }, call) {

@@ -1,6 +1,7 @@
 /**
- * Clients of the public API know of no confirmation: they apply the network and ask for the state of the task until it ends.
- * That they can ask over a new connection is what the confirmation is for.
+ * Confirms a network change implicitly. Clients of the public API do not send a confirmation, they only poll
+ * the task status until the task ends. Polling over a new connection proves that the node is still reachable,
+ * which is the purpose of the confirmation.
  */
 
 import type { FirewallHost } from '../../../network/firewall/guard.ts';
@@ -9,7 +10,7 @@ import { activeTrial } from '../../../network/host/trial/trial.ts';
 import { isNewConnection } from '../../../network/new-connection.ts';
 import type { Call } from '../../handler-table.ts';
 
-/** The second question shows that the answer to the first one arrived. */
+/** A second poll proves that the client received the response to the first. */
 const enough = 2;
 
 export class TrialContact {
@@ -18,7 +19,9 @@ export class TrialContact {
 
   constructor(private readonly host: FirewallHost) {}
 
-  /** A caller asked for the state of a network change. Resolves with whether the next question has to come over a new connection. */
+  /**
+   * Records a status poll for a network change. Resolves to true if the next poll must use a new connection.
+   */
   async noted({ user, remote, connectedAt }: Call): Promise<boolean> {
     const trial = activeTrial(this.host);
     if (trial?.phase !== 'waiting' || trial.code !== undefined) return false;

@@ -1,4 +1,4 @@
-/** Network interfaces in the shape of the public API: what the kernel has, with the configuration that is pending. */
+/** Formats network interfaces for the public API by combining the kernel state with the pending config. */
 import { readdirSync } from 'node:fs';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
@@ -12,7 +12,10 @@ export type NetworkRow = ResultOf<typeof nodeNetwork>[number];
 
 type Definition = InterfaceDefinition & { readonly file?: string };
 
-/** `bridge`, `bond`, `vlan`, `eth`; undefined for taps and others that belong to guests, such as the bridges of their VLANs. */
+/**
+ * Returns `bridge`, `bond`, `vlan` or `eth`. Returns undefined for interfaces that belong to guests, such as
+ * taps and per-VLAN bridges.
+ */
 function typeOf(one: NetworkInterface): string | undefined {
   if (one.loopback || one.kind === 'tun') return undefined;
   if (vlanBridgeOf(one.name) || vlanBridgeOf(one.master ?? '')) return undefined;
@@ -28,7 +31,7 @@ const isWanted = (row: NetworkRow, type: string | undefined): boolean => {
   return row.type === type;
 };
 
-/** Defined interfaces in the order of the file, then the others in the kernel's. */
+/** Returns the configured interfaces in file order, followed by the remaining ones in kernel order. */
 export function networkRows(
   links: readonly NetworkInterface[],
   definitions: readonly Definition[],
@@ -60,14 +63,14 @@ function definedRow(definition: Definition): NetworkRow {
   } as NetworkRow;
 }
 
-/** Address and netmask beside the CIDR, as clients expect them. */
+/** Splits a CIDR into the separate address and netmask fields that clients expect. */
 function split(cidr: string | undefined, end: '' | '6'): object {
   const [address, prefix] = cidr?.split('/') ?? [];
   if (address === undefined || prefix === undefined) return {};
   return { [`address${end}`]: address, [`netmask${end}`]: end === '' ? prefix : Number(prefix) };
 }
 
-/** Of what no file defines, the present state. */
+/** Builds a row from the kernel state for an interface that no config file defines. */
 function undefinedRow(link: NetworkInterface, type: string, links: readonly NetworkInterface[]): NetworkRow {
   const global = link.addresses.filter((address) => address.scope === 'global');
   const v4 = global.find((address) => address.family === 'inet');
@@ -86,7 +89,7 @@ function undefinedRow(link: NetworkInterface, type: string, links: readonly Netw
   };
 }
 
-/** What only the running system knows. */
+/** Returns the fields that come from the runtime state of the link. */
 function linkFields(link: NetworkInterface | undefined): Partial<NetworkRow> {
   if (!link) return {};
   const speed = Number(readLinkFile(link.name, 'speed'));
@@ -103,7 +106,10 @@ function linkFields(link: NetworkInterface | undefined): Partial<NetworkRow> {
   };
 }
 
-/** Some of these files cannot be read while the interface is down. */
+/**
+ * Reads a sysfs attribute, or returns '' on error. Some attributes cannot be read while the interface is
+ * down.
+ */
 function readLinkFile(name: string, file: string): string {
   try {
     return readTextIfPresent(`/sys/class/net/${name}/${file}`)?.trim() ?? '';
@@ -112,7 +118,7 @@ function readLinkFile(name: string, file: string): string {
   }
 }
 
-/** For LACP the ports that carry traffic, by the aggregator that they share; else the active port. */
+/** Returns a bond's active port or, for LACP, the ports in the active aggregator. */
 function bondState(name: string): string | undefined {
   const active = readLinkFile(name, 'bonding/active_slave');
   if (active !== '') return active;

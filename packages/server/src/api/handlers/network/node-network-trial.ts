@@ -1,4 +1,7 @@
-/** A change of the host's network on trial: its state, and how people end it. Applying is a task, see api/handlers/node/node-tasks.ts. */
+/**
+ * Handlers that report, confirm or revert a trial of a host network change. Applying the change is a task,
+ * see api/handlers/node/node-tasks.ts.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   nodeNetworkChange,
@@ -20,7 +23,7 @@ import { changedLines } from '../../../util/line-diff.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type HandlerTable, Reply } from '../../handler-table.ts';
 
-/** The network manager that the host can be migrated from, or that it can return to. */
+/** Returns the network manager that the host can migrate from or switch back to. */
 function migrationState(): { manager?: string; former?: string } {
   const manager = otherManager();
   const former = readMigration()?.manager;
@@ -36,7 +39,8 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
     const trial = readTrial(trialFolder(services));
     const address = membership.members?.nodes[settings.node]?.address;
     const problems = reason ? [] : await problemsOf(network, address);
-    // A page that asks over and over shows by that whether the node can be reached.
+    // Close a connection that predates the change, so that the UI's next poll proves that the node is still
+    // reachable.
     const close =
       trial?.phase === 'waiting' && !(await isNewConnection(services, connectedAt, trial.loadedAt));
     const answer = {

@@ -1,4 +1,7 @@
-/** The host's network: interfaces, name servers, /etc/hosts. Changes of interfaces go to a draft; network/host applies it. */
+/**
+ * Handlers for the host's network interfaces, DNS servers and /etc/hosts. Interface changes are written to a
+ * draft, which network/host applies.
+ */
 import { createHash } from 'node:crypto';
 import { digestMismatch, ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
@@ -112,7 +115,10 @@ const fieldsOf = ({
   ...fields
 }: ParamsOf<typeof nodeNetworkCreate>): InterfaceFields => fields;
 
-/** The bridges of others are none of the caller's business; being let onto one of its VLANs is enough to see a bridge. */
+/**
+ * Returns whether the caller may see a bridge, which requires a permission on the bridge or on any one of its
+ * VLANs.
+ */
 function seesBridge(store: ConfigStore, call: Call, bridge: string): boolean {
   const path = `/sdn/zones/localnetwork/${bridge}`;
   const sees = (one: string) => call.can(one, ['SDN.Audit', 'SDN.Use'], true);
@@ -159,7 +165,7 @@ function nameHandlers(table: HandlerTable): void {
   );
 }
 
-/** Replaces the lines of names and servers; options and comments stay. */
+/** Replaces the search domain and name server lines of resolv.conf. Options and comments are preserved. */
 export function resolvConf(text: string, search: string, servers: readonly string[]): string {
   const others = text
     .split('\n')

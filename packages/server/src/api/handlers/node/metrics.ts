@@ -1,4 +1,4 @@
-/** Measurements of guests and of the node over time, as rows and as pictures. */
+/** Handlers for guest and node metrics over time, as data points or graphs. */
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ interface Question {
   readonly cf?: 'AVERAGE' | 'MAX';
 }
 
-/** Lines in one picture: more nobody can tell apart. */
+/** Maximum number of data sources in one graph. More lines would be hard to tell apart. */
 const mostSources = 6;
 
 export function measurementHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -59,7 +59,7 @@ export function measurementHandlers(table: HandlerTable, services: DaemonService
       });
     const folder = join(paths.run, 'graphs');
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    // One file for each object and time frame, however often somebody asks.
+    // Reuse one file per object and time frame, so that repeated requests do not accumulate files.
     const file = join(folder, `${name}-${timeframe}.png`);
     const png = await drawGraph({ points, timeframe, sources, file, scratch: folder });
     return new PictureReply(png, file);

@@ -1,4 +1,7 @@
-/** What this node can offer to guests: processors, machine types; and what it can take along in a migration. */
+/**
+ * Handlers that report the CPU models and machine types that this node offers to guests, and its migration
+ * capabilities.
+ */
 import { join } from 'node:path';
 import {
   capabilitiesCpu,
@@ -41,24 +44,27 @@ export function capabilityHandlers(table: HandlerTable, services: DaemonServices
   table.on(nodeCpuFlags, async ({ accel = 'kvm', arch }) => {
     if (arch === 'aarch64') return [];
     const here = new Set(await cpuFlagsHere(services, accel));
-    // Nested virtualisation is a name of ours for the one that the vendor has.
+    // `nested-virt` is a vendor-neutral alias for `vmx` or `svm`.
     if (here.has('vmx') || here.has('svm')) here.add('nested-virt');
     return guestCpuFlags(accel).map((flag) => ({
       ...flag,
       'supported-on': here.has(flag.name) ? [settings.node] : [],
     }));
   });
-  // Clients offer to take tracked connections along where this is 1.
+  // When this is 1, clients offer to migrate the conntrack state.
   table.on(nodeMigrationCapabilities, () => ({ 'has-dbus-vmstate': 1 as const }));
 }
 
-/** Flags that guests of this node can have; none for KVM where it does not work and cannot be asked. */
+/**
+ * Returns the CPU flags available to guests on this node. Returns none for KVM if KVM is unavailable and so
+ * cannot be queried.
+ */
 export async function cpuFlagsHere(services: DaemonServices, accelerator: Accelerator): Promise<string[]> {
   if (accelerator === 'kvm' && services.accelerator().accelerator !== 'kvm') return [];
   return supportedCpuFlags(services.paths, accelerator);
 }
 
-/** Custom models that the caller may see or use. */
+/** Returns the custom CPU models that the caller may see or use. */
 export function visibleModels(store: ConfigStore, call: Call): Section[] {
   return cpuModelSections(store).filter(({ id }) =>
     call.can(`/mapping/cpu/${id}`, ['Mapping.Audit', 'Mapping.Use', 'Mapping.Modify'], true),

@@ -1,4 +1,4 @@
-/** The node's hardware and what its mappings say about it, on a tree like /sys that the test makes. */
+/** Tests the hardware listings and mapping checks against a fake /sys tree. */
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -64,7 +64,7 @@ beforeAll(async () => {
     product: 'Receiver',
     serial: 'A1',
   });
-  // An interface of a device, which is no device.
+  // A USB interface, which must not be listed as a device.
   files(join(usb, '1-2.3:1.0'), { bInterfaceClass: '03' });
   const text = `gpu\n\tmap node=n1,path=0000:09:00.0;${vgpu},id=10de:1bb3\n`;
   await store.commit([], [{ path: mappingPath.pci, text }]);

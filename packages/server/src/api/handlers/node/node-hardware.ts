@@ -1,4 +1,4 @@
-/** Hardware of this node that guests can get. */
+/** Handlers that list the node's hardware that can be passed through to guests. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -24,7 +24,7 @@ import { type UsbDevice, usbDevices } from '../../../host/hardware/usb.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-/** `sys` is another root of the kernel's tree for tests. */
+/** `sys` overrides the sysfs root in tests. */
 export function hardwareHandlers(
   table: HandlerTable,
   { store, settings }: { readonly store: ConfigStore; readonly settings: { readonly node: string } },
@@ -82,7 +82,7 @@ function usbRow(device: UsbDevice) {
     busnum: device.bus,
     devnum: device.number,
     class: device.class,
-    // A root hub is level 0; what is plugged into it too, and each hub in between is one more.
+    // A root hub and the devices plugged directly into it are level 0. Each intermediate hub adds one level.
     level: Math.max(0, ports.length - 1),
     port: Number(ports.at(-1) ?? 0),
     vendid: device.vendor,

@@ -1,4 +1,4 @@
-/** Options of this node. */
+/** Handlers for this node's options. */
 import { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
 import { nodeOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
 import { changeOptions, readOptions } from '../../../config-store/documents/options-document.ts';

@@ -1,4 +1,4 @@
-/** Restart and shutdown of the node's machine, and the parts of HA that go with them. */
+/** Handlers for rebooting and shutting down the host, and for the related HA operations. */
 import { existsSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
@@ -12,7 +12,7 @@ import { run } from '../../../host/process/exec.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-/** Milliseconds for which an answer waits for HA. */
+/** Maximum time in ms that a request waits for the node to leave HA. */
 const patience = 10_000;
 
 export function powerHandlers(table: HandlerTable, { ha, paths, settings }: DaemonServices): void {
@@ -60,6 +60,6 @@ export function powerHandlers(table: HandlerTable, { ha, paths, settings }: Daem
     await testWatchdog(paths, await demandWatchdog(settings.watchdog));
     return null;
   };
-  // Not the choice of the watchdog, which may load a module.
+  // A dry run does not select a watchdog, because doing so may load a kernel module.
   table.on(nodeTestWatchdog, resetByWatchdog, { plan: demandIdleMachine });
 }

@@ -1,4 +1,4 @@
-/** Tasks of the node as a whole; the handlers of its questions stand in nodes.ts, which only the daemon loads. */
+/** Node-wide tasks. The query handlers are in nodes.ts, which only the daemon loads. */
 
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { nodeNetworkApply, nodeNetworkPin } from '@ryokan/api/methods/network/node-network-trial.ts';
@@ -33,7 +33,7 @@ import type { Call, HandlerTable } from '../../handler-table.ts';
 const vmids = (text: string | undefined): Set<number> | undefined =>
   text === undefined ? undefined : new Set(splitList(text).map(Number));
 
-/** The caller must have the power over each guest named, or with none named over all (privileges on /). */
+/** Requires VM.PowerMgmt on each listed guest, or on `/` if no guests are listed. */
 function demandPower(call: Call, only: Set<number> | undefined): void {
   if (!only) return call.demand('/', ['VM.PowerMgmt']);
   for (const vmid of only) call.demand(`/vms/${vmid}`, ['VM.PowerMgmt']);
@@ -91,14 +91,15 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
       const loadRules = () => applyFirewall(services).catch((error: unknown) => task.warn(textOf(error)));
       const report = (line: AnyText) => {
         task.log(line);
-        // The ways of administration are open to the networks around the node, and these may be others now.
+        // Reload the firewall. It allows management access from the node's local networks, which may have
+        // just changed.
         if (line instanceof Text && line.id === 'network.trialWaits') void loadRules();
       };
       await disarmHa(services, task.signal);
-      // The trial goes on without this task: it ends when the time is over.
+      // The trial runs independently of this task. If the task dies, the trial still ends at its timeout.
       const end = await startTrial(services, { user: task.user, code, members, seconds })
         .then(() => followTrial(services, report, task.signal))
-        // Where it fails, the daemon tries again.
+        // If rearming fails, the daemon retries it.
         .finally(() => armHa(services).catch((error: unknown) => task.warn(textOf(error))));
       await loadRules();
       if (end?.phase !== 'kept')

@@ -1,4 +1,4 @@
-/** Questions about this node. */
+/** Query handlers for this node. */
 import { existsSync } from 'node:fs';
 import { version as kernelVersion, release } from 'node:os';
 import { join } from 'node:path';

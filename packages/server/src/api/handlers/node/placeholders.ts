@@ -1,4 +1,7 @@
-/** Features that this release does not have, as monitoring asks for them; and the node's certificate. */
+/**
+ * Placeholder responses for unsupported features that monitoring tools query. Also lists the node's
+ * certificates.
+ */
 import { X509Certificate } from 'node:crypto';
 import {
   emptyClusterLists,
@@ -17,7 +20,7 @@ export function unusedFeatureHandlers(table: HandlerTable, { certificate }: Daem
   table.on(nodeCertificates, () => certificateRows(certificate.pem));
 }
 
-/** Monitoring looks for the files of Proxmox VE, so the certificates carry their names. */
+/** Monitoring tools expect the certificate file names of Proxmox VE. */
 const fileNames = ['pve-ssl.pem', 'pve-root-ca.pem'];
 
 function certificateRows(chain: string) {
@@ -41,7 +44,7 @@ function certificateRows(chain: string) {
   });
 }
 
-/** `/O=Ryokan/CN=node1` */
+/** Formats a distinguished name on one line, like `/O=Ryokan/CN=node1`. */
 const oneLine = (name: string): string =>
   name
     .split('\n')

@@ -1,4 +1,4 @@
-/** Tasks of this node: lists, states, logs. */
+/** Handlers for this node's task list, task status and task logs. */
 
 import { forbidden, ParameterError } from '@ryokan/api/errors.ts';
 import { nodeNetworkApply } from '@ryokan/api/methods/network/node-network-trial.ts';

@@ -1,4 +1,4 @@
-/** The guest agent of QEMU guests. */
+/** Handlers for the QEMU guest agent. */
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
@@ -32,10 +32,13 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-/** How long (ms) commands may take that are not done in a moment; the others get 10 s, as agents of busy guests need. */
+/**
+ * Timeouts in ms for slow commands. All other commands get 10 s, which leaves enough time for the agent of a
+ * busy guest.
+ */
 const timeouts: Partial<Record<AgentCommand, number>> = { 'guest-fstrim': 10 * 60_000 };
 
-/** After these the guest waits to be woken. */
+/** Commands that suspend the guest until it is woken up. */
 const sleeping: ReadonlySet<AgentCommand> = new Set(['guest-suspend-ram', 'guest-suspend-hybrid']);
 
 export function agentHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -44,7 +47,7 @@ export function agentHandlers(table: HandlerTable, services: DaemonServices): vo
       qmp: () => services.monitor.connection(vmid),
       ...(signal ? { signal } : {}),
     });
-  /** A dry run leaves the guest alone: an agent may take its time, and only one caller has it. */
+  /** A dry run does not contact the agent, which can be slow and serves only one caller at a time. */
   const trial: Trial = {
     plan({ vmid }) {
       demandAgent(services, vmid);
@@ -60,7 +63,7 @@ export function agentHandlers(table: HandlerTable, services: DaemonServices): vo
       trial,
     );
   }
-  // What has begun is finished, also when the caller has gone meanwhile.
+  // No abort signal is passed, so that an action runs to completion even if the caller disconnects.
   const act = (vmid: number, command: AgentCommand) => {
     if (sleeping.has(command)) demandWakeable(services, vmid);
     return withAgent(vmid, async (agent) => ({ result: await runCommand(agent, command) }));

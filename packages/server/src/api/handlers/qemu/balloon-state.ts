@@ -1,4 +1,4 @@
-/** What the balloon of a guest says, under the names that clients know. */
+/** Maps a VM's balloon statistics to the field names that API clients expect. */
 import type { GuestSummary } from '../../../guests/guest-index.ts';
 import type { BalloonFigures, BalloonReport } from '../../../guests/qemu/balloon/figures.ts';
 
@@ -11,7 +11,7 @@ interface BalloonState {
   readonly ballooninfo?: Record<string, number>;
 }
 
-/** Empty for guests whose memory is not to be touched and that do not run. */
+/** Returns the balloon fields of the VM status. The result is empty for a stopped VM without ballooning. */
 export function balloonState(
   guest: GuestSummary | undefined,
   figures: BalloonFigures | undefined,

@@ -1,4 +1,4 @@
-/** Custom processor models and processor flags of the cluster. */
+/** Handlers for the cluster's custom CPU models and CPU flags. */
 
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -53,7 +53,7 @@ function flagHandlers(table: HandlerTable, services: DaemonServices): void {
   });
 }
 
-/** A model has a name and something that it grows from. */
+/** Keys that cannot be deleted, because every model needs a name and a base model. */
 const fixedKeys: ReadonlySet<string> = new Set(['cputype', 'reported-model']);
 
 function modelHandlers(table: HandlerTable, { store }: DaemonServices): void {

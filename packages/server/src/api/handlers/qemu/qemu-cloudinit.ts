@@ -1,4 +1,4 @@
-/** Cloud-init of QEMU guests, and editing snippets. */
+/** Handlers for VM cloud-init and for editing snippets. */
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   cloudInitDump,

@@ -1,4 +1,7 @@
-/** Clones, templates, disks that move: what the daemon checks first and what a worker then does. */
+/**
+ * Tasks for cloning VMs, converting them to templates and moving disks. The daemon runs the checks, and a
+ * worker does the work.
+ */
 
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -74,8 +77,9 @@ function cloneHandler(table: HandlerTable, services: Services): void {
 }
 
 /**
- * Space for each new disk and for saved memory, and what of the node the clone reaches: bridges, mapped devices. Discs
- * and snippets of the original go along: a user who may clone it may see its contents.
+ * Checks that the caller may allocate space for each new disk and for memory state, and may use the clone's
+ * bridges and mapped devices. ISO images and snippets need no check, because a user who may clone a VM may
+ * see its contents.
  */
 function demandCloneRights(call: Call, plan: ClonePlan): void {
   const storages = new Set(storagesOf(plan));

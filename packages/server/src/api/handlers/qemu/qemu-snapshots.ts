@@ -1,4 +1,4 @@
-/** Snapshots of QEMU guests. */
+/** Handlers for VM snapshots. */
 import {
   qemuSnapshotConfig,
   qemuSnapshotDescribe,
@@ -61,7 +61,7 @@ function tasks(table: HandlerTable, services: Services): void {
     async run({ vmid, snapname, start }, task) {
       await rollbackGuest(services, vmSnapshots, vmid, snapname, task);
       const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
-      // A guest whose memory came back goes on where it was.
+      // If the snapshot includes memory state, always resume the VM from that state.
       const state = stateIn(sectionOf(file, snapname));
       if (!start && !state) return;
       await guestLock(services, vmid, task, () => startGuest(services, vmid, { state }, task));

@@ -1,4 +1,4 @@
-/** Tasks on QEMU guests: what the daemon checks first and what a worker then does. */
+/** VM tasks. The daemon runs the checks, and a worker does the work. */
 
 import { join } from 'node:path';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -151,7 +151,10 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** Options beside the backup need what changing them would; disks come from the backup alone. */
+/**
+ * Checks options that override the backup's config. They need the same privileges as in a new VM. Disks
+ * cannot be overridden.
+ */
 function demandRestoreChange(
   services: Services,
   call: Call,
@@ -168,7 +171,10 @@ function demandRestoreChange(
   demandTags(services, call, undefined, change.set.tags);
 }
 
-/** The guest runs before it is complete: it needs a backup that can be read anywhere, and takes nobody's place. */
+/**
+ * Throws if a live restore is not possible. The VM runs before the restore is complete, so the backup must
+ * support random access and cannot replace an existing guest.
+ */
 function demandLiveRestore(
   services: Services,
   { vmid, archive }: { readonly vmid: number; readonly archive: string },
@@ -200,7 +206,10 @@ async function restore(
   });
 }
 
-/** The VM stands, so a failing start is a warning of the creation; what it left is taken back here. */
+/**
+ * Starts a newly created VM. Creation has already succeeded, so a failed start is only a warning, and its
+ * partial changes are rolled back here.
+ */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {
     await guestLock(services, vmid, task, () => startGuest(services, vmid, {}, task));
@@ -215,7 +224,10 @@ async function startCreated(services: Services, vmid: number, task: TaskContext)
 
 function powerHandlers(table: HandlerTable, services: Services): void {
   const { store, settings } = services;
-  /** What all power actions ask first: the guest is there, not locked, and runs. */
+  /**
+   * Common precondition for power actions: the VM exists and is not locked, unless the caller may use
+   * `skiplock`.
+   */
   const demand = (params: { vmid: number; skiplock?: boolean }, call: Call) => {
     demandSkiplock(call, params.skiplock);
     demandFree(services, params.vmid, params.skiplock);
@@ -297,14 +309,14 @@ function powerHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** Ends the shutdowns of a guest that wait for it, as far as the caller may; they hold its lock. */
+/** Stops the VM's running shutdown tasks, which hold its lock. Skips tasks that the caller may not stop. */
 async function endShutdowns(services: Services, vmid: number, call: Call): Promise<void> {
   const { tasks } = services;
   const { rows } = tasks.list({ source: 'active', vmid, typefilter: 'qmshutdown' });
   for (const row of rows.filter((one) => mayStopTask(call, one))) await tasks.stop(row.upid);
 }
 
-/** Parameters by which another node starts a guest that moves there. */
+/** Parameters that another node would pass to start a VM for an incoming migration. */
 const migrationParameters = [
   'force-cpu',
   'stateuri',

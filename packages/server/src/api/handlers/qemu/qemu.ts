@@ -1,4 +1,4 @@
-/** Questions about QEMU guests and quick changes; tasks stand in qemu-tasks.ts. */
+/** VM queries and synchronous updates. See qemu-tasks.ts for long-running operations. */
 
 import { existsSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -111,7 +111,10 @@ interface ParamsOfSet {
   readonly 'import-working-storage'?: string | undefined;
 }
 
-/** Numbers as JSON numbers, everything else as text: what clients expect of a configuration. */
+/**
+ * Converts config values to the types that clients expect. Numeric options become numbers, and all other
+ * values stay strings.
+ */
 function typedValues(values: Readonly<Record<string, string>>): Record<string, string | number> {
   const typed: Record<string, string | number> = {};
   for (const [key, text] of Object.entries(values)) {
@@ -129,7 +132,7 @@ const numericKeys: ReadonlySet<string> = new Set(
 
 function statusHandlers(table: HandlerTable, services: DaemonServices): void {
   const { balancer, guests, monitor, resources, settings, store } = services;
-  // The index has the guests of all nodes.
+  // The guest index includes the guests of all nodes.
   const isMine = (guest: GuestSummary | undefined) => guest?.type === 'qemu' && guest.node === settings.node;
   const demandGuest = (vmid: number) => {
     if (!isMine(guests.get(vmid))) readGuest(store, 'qemu', settings.node, vmid);
@@ -189,7 +192,10 @@ function statusHandlers(table: HandlerTable, services: DaemonServices): void {
         : {}),
     };
   };
-  /** The lists tell of documents that cannot be read only: looking at every value of every guest would take its time. */
+  /**
+   * Validates the config values of a single VM. Listings report only unparsable configs, because validating
+   * every value of every VM would be too slow.
+   */
   const wrongConfig = (vmid: number) => {
     const { file, problems } = salvageGuest(store, 'qemu', settings.node, vmid);
     const error = problems.length > 0 ? undefined : wrongValues(readQemuConfig(file.properties), vmid);
@@ -267,7 +273,7 @@ async function humanCommand(qmp: QmpClient, line: string): Promise<string> {
   return String(await qmp.execute('human-monitor-command', { 'command-line': line }));
 }
 
-/** Only what a key combination can consist of: the text goes to QEMU's monitor. */
+/** Validates a key combination strictly, because it is inserted into a QEMU monitor command. */
 function keyName(text: string): string {
   if (/^[a-zA-Z0-9_]+(-[a-zA-Z0-9_]+)*$/.test(text)) return text;
   throw new RyokanError(

@@ -1,4 +1,4 @@
-/** Screens by SPICE: tickets for viewers, and where the gateway's proxy leads the connections that show one. */
+/** SPICE consoles. Issues tickets for viewers and resolves them to a target for the gateway's proxy. */
 
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -15,7 +15,10 @@ import { nodeAddress, urlHost } from '../../../host/node-settings.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-/** Keys that a viewer does not pass on to the guest. Its own defaults take what people need inside a guest. */
+/**
+ * Hotkeys that the viewer handles itself instead of sending them to the guest. The viewer's defaults conflict
+ * with keys that users need inside the guest.
+ */
 const viewerKeys = {
   'toggle-fullscreen': 'Shift+F11',
   'release-cursor': 'Ctrl+Alt+R',
@@ -48,7 +51,8 @@ export function spiceHandlers(table: HandlerTable, services: DaemonServices): vo
       type: 'spice',
       title: `VM ${vmid} - ${name}`,
       host: consoles.spice.make(call, vmid, settings.node),
-      // On the port of everything else: one hole in a firewall, and no second node of a machine is in the way.
+      // Use the API port, so that no extra firewall port is needed and several nodes on one host do not
+      // conflict.
       proxy: `http://${urlHost(proxy ?? nodeAddress(settings))}:${settings.port}`,
       'tls-port': spicePort,
       password,
@@ -60,18 +64,21 @@ export function spiceHandlers(table: HandlerTable, services: DaemonServices): vo
   table.on(qemuSpiceproxy, open, { plan: ({ vmid }) => void demandScreen(vmid) });
 }
 
-/** By what the viewer knows the node: the authority's certificate, and the subject of the node's own. */
+/**
+ * Returns the fields that the viewer uses to verify the node: the CA certificate and the subject of the
+ * node's certificate.
+ */
 function trust(chain: string): { ca: string; 'host-subject': string } {
   const certificates = chain.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
   const subject = new X509Certificate(certificates[0] ?? '').subject;
-  // One part a line; in the viewer's notation commas separate them.
+  // Node.js separates the subject's components with newlines, but the viewer expects commas.
   const parts = subject.split('\n').map((part) => part.replace(/[,\\]/g, '\\$&'));
   return { ca: certificates.at(-1) ?? '', 'host-subject': parts.join(',') };
 }
 
 /**
- * Where a CONNECT request leads, as a token of the relay socket. The target is `<ticket>:<port>`. Throws 'forbidden' for
- * anything but a fresh ticket of this node.
+ * Returns a function that resolves the target of a CONNECT request, `<ticket>:<port>`, to a relay socket
+ * token. The function throws 'forbidden' unless the ticket was issued by this node and has not expired.
  */
 export function spiceTunnel(services: DaemonServices): (target: string) => string {
   const { consoles, paths } = services;

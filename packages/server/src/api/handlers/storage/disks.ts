@@ -1,4 +1,4 @@
-/** Disks of the node, and the storages that are made of them. */
+/** Handlers for the node's physical disks and for the storages created on them. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   disksDirectoryCreate,
@@ -151,7 +151,7 @@ function listHandlers(table: HandlerTable): void {
   });
 }
 
-/** The health of one disk must not keep the list from being shown. */
+/** Ignores SMART errors, so that one disk cannot make the whole listing fail. */
 const healthOf = (path: string): Promise<SmartState> => readSmart(path).catch(() => ({ health: 'UNKNOWN' }));
 
 function showDisk({ path, kind, gpt, mounted, usage, osds, ...facts }: Disk, smart: SmartState | undefined) {
@@ -168,7 +168,7 @@ function showDisk({ path, kind, gpt, mounted, usage, osds, ...facts }: Disk, sma
   };
 }
 
-/** A disk that becomes a storage. */
+/** Parameters for creating a storage on a disk. */
 interface Wanted {
   readonly name: string;
   readonly add_storage?: boolean;
@@ -187,7 +187,7 @@ function createHandlers(table: HandlerTable, services: Services): void {
     values: PropertyValues,
     task: TaskContext,
   ) => {
-    // From here on the disk is what it was to be, whether or not its storage can be defined.
+    // The disk is set up at this point. Keep it even if adding the storage definition fails.
     task.keep();
     if (!wanted) return;
     const { store, paths, settings } = services;

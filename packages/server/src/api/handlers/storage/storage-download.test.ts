@@ -99,7 +99,8 @@ describe('download-url', () => {
     expect((await ask('inside@pve')).status).toBe(403);
     expect((await ask('outside@pve')).status).toBe(200);
     await bed.tasks[0]?.ended;
-    // Without Sys.Modify the node itself is out of reach, unless the datacenter says otherwise.
+    // Without Sys.Modify, the node's own addresses are blocked unless the datacenter option `url-reach`
+    // allows them.
     expect(bed.tasks[0]?.status).toMatch(/Sys\.Modify on the node/);
     const query = (user: string, url: string) =>
       bed.call('GET', '/nodes/pve1/query-url-metadata', { url }, { user });

@@ -1,4 +1,4 @@
-/** What is in a file that could be imported, and configuration files of Proxmox VE. */
+/** Handlers that read the metadata of importable files and import Proxmox VE guest configs. */
 
 import { stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';

@@ -1,4 +1,4 @@
-/** What a new storage could use. */
+/** Handlers that scan for shares, targets and pools that a new storage could use. */
 import {
   scanCifs,
   scanIndex,

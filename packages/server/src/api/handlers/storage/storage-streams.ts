@@ -1,4 +1,4 @@
-/** Volumes that leave or come as streams. */
+/** Tasks that export and import volumes as streams. */
 import { createWriteStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -92,7 +92,10 @@ const readAhead = { highWaterMark: 1024 ** 2 };
 
 type Wish = Pick<NewVolumeRequest, 'vmid' | 'name' | 'volume' | 'content'>;
 
-/** What a volume name asks for. With `isTaken` the name is left to the storage when that says so. */
+/**
+ * Derives the allocation parameters from a volume name. If `isTaken` returns true, the name is omitted so
+ * that the storage picks one.
+ */
 async function wishOf(name: string, isTaken = async () => false): Promise<Wish> {
   const wanted = parseVolumeName(name);
   if (wanted.kind === 'file')
@@ -101,7 +104,7 @@ async function wishOf(name: string, isTaken = async () => false): Promise<Wish> 
   return { vmid, volume: format, ...((await isTaken()) ? {} : { name: file }) };
 }
 
-/** Writes to a new file, an empty one, or a pipe. */
+/** Returns a sink that writes to a new file, an empty file or a pipe. */
 function fileSink(path: string): { readonly sink: ByteSink; finish(): Promise<void> } {
   const output = createWriteStream(path, { mode: 0o600 });
   let problem: Error | undefined;

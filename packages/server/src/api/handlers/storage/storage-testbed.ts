@@ -1,4 +1,7 @@
-/** A node for the tests of the storage area: real kernel, real `dir` storage, tasks that run in this process. */
+/**
+ * Test node for the storage handlers. It uses the real dispatcher and a real `dir` storage, and runs tasks in
+ * the test process.
+ */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,7 +28,7 @@ import { Router } from '../../router.ts';
 import { storageHandlers } from './storage.ts';
 import { templateHandlers } from './templates.ts';
 
-/** Privileges by user and ACL path; no inheritance. */
+/** Privileges by user and ACL path. They are not inherited by child paths. */
 export type Rights = Readonly<Record<string, Readonly<Record<string, readonly Privilege[]>>>>;
 
 export interface RanTask {
@@ -93,7 +96,7 @@ export class Testbed {
     return bed;
   }
 
-  /** A call as root@pam, or as `user` with its rights. */
+  /** Calls the API as root@pam, or as `user` if given. */
   async call(
     method: string,
     path: string,
@@ -122,7 +125,7 @@ export class Testbed {
     return { status: reply.status, reason: reply.reason, data, ...(errors ? { errors } : {}) };
   }
 
-  /** What a method answers must be what its record declares. */
+  /** Throws if a response does not match the method's declared return schema. */
   private demandDeclared(verb: string, path: string, data: unknown): void {
     const fragments = path.split('/').filter((fragment) => fragment !== '');
     const returns = this.router.find(verb, fragments)?.method.returns;
@@ -132,7 +135,7 @@ export class Testbed {
     }
   }
 
-  /** Calls a task method and waits for the task's end. Fails when the call itself was refused. */
+  /** Calls a task method and waits for the task to finish. Throws if the call itself is rejected. */
   async task(...args: Parameters<Testbed['call']>): Promise<RanTask> {
     const answer = await this.call(...args);
     const task = this.tasks.find((one) => one.upid === answer.data);
@@ -218,7 +221,7 @@ export class Testbed {
   }
 }
 
-/** A token's text is the user's name here. */
+/** Returns a fake access control that treats the API token as the user name. */
 function accessOf(rights: Rights): AccessControl {
   const access: Partial<AccessControl> = {
     authenticate: ({ apiToken }) => ({ user: apiToken ?? '', isToken: false, isStillValid: () => true }),

@@ -46,7 +46,7 @@ describe('definitions', () => {
   });
 
   it('are made, changed and removed', async () => {
-    // Beside the data folder: below it there is state.
+    // Use a path next to the data directory, because the data directory holds node state.
     const outside = `${bed.root}-extra`;
     const params = { type: 'dir', storage: 'extra', path: outside, content: 'iso;backup', shared: 1 };
     const made = await bed.call('POST', '/storage', params);
@@ -287,7 +287,7 @@ describe('volumes', () => {
       100: 'scsi0: local:100/vm-100-disk-0.raw,size=1M\n',
       101: 'unused0: alias:101/vm-101-disk-0.raw\n',
       102: '[before]\nscsi0: local:99/base-99-disk-0.raw/102/vm-102-disk-0.raw\n',
-      // A task is making it.
+      // A task is still creating this guest.
       103: 'lock: clone\n',
       104: 'scsi0: other:104/vm-104-disk-0.raw\n',
     };
@@ -347,7 +347,7 @@ describe('volumes', () => {
       'local:100/vm-100-disk-0.qcow2',
       'local:iso/x.iso',
       'local:backup/vzdump-qemu-100-2026_01_31-10_20_30.vma',
-      // Users who may write snippets see them.
+      // Users who may write snippets can also list them.
       'local:snippets/secret.yaml',
     ]);
     for (const user of ['keeper@pve', 'nobody@pve']) {
@@ -454,7 +454,7 @@ describe('uploads', () => {
     ...(await readdir(bed.services.paths.spool)),
     ...(await readdir(join(bed.root, 'storage/template/iso'))).filter((name) => name.startsWith('.')),
   ];
-  /** Long enough for the descriptor at sector 16. */
+  /** Returns data that looks like an ISO image, with a volume descriptor at sector 16. */
   const isoLike = () => {
     const data = Buffer.alloc(34 * 1024);
     data.write('CD001', 16 * 2048 + 1);
@@ -529,7 +529,7 @@ describe('uploads', () => {
     for (const path of [...paths, inSpool('missing'), inSpool('.'), '']) {
       await expect(commit(path)).rejects.toThrow(/upload directory|no longer exists/);
     }
-    // A second name of somebody else's file is only found out once nobody can exchange it any more.
+    // A hard link to another file is detected only in the task, once the file can no longer be swapped.
     await link(secret, inSpool('hardlink'));
     expect((await commit(inSpool('hardlink'))).status).toMatch(/not a regular file/);
     expect(await readFile(secret, 'utf8')).toBe('secret');

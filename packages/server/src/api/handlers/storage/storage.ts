@@ -1,4 +1,4 @@
-/** Storages: definitions, state, content, uploads and downloads. */
+/** Handlers for storage definitions, status, content, uploads and downloads. */
 
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
@@ -112,7 +112,10 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** A new key for backups is shown this once: whoever loses it has lost them. */
+/**
+ * Resolves the `encryption-key` option and includes the key in the response. The key is shown only this once,
+ * and backups cannot be read without it.
+ */
 function withKeyFile<Values extends { readonly 'encryption-key'?: string | undefined }>(
   values: Values,
 ): { readonly values: Values; readonly shown: object } {
@@ -133,7 +136,8 @@ function stateHandlers(table: HandlerTable, services: Services): void {
       .filter((config) => storage === undefined || config.storage === storage)
       .filter((config) => target === undefined || isForNode(config, target))
       .filter((config) => maySee(call, config.storage));
-    // Without permission for a storage the answer is the same whether it exists or not.
+    // Report a missing storage only to callers with permission on it, so that others cannot learn whether it
+    // exists.
     if (storage !== undefined && configs.length === 0 && maySee(call, storage)) manager.config(storage);
     const summaries = await Promise.all(configs.map((config) => manager.summary(config.storage)));
     const fits = (one: StorageSummary) =>
@@ -182,7 +186,7 @@ function stateHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** Of disks as they are made without a choice. */
+/** Returns the features that the storage supports for disks in its default format. */
 function featuresOf({ imageFormats, snapshot, linkedClone, thin, shared }: StorageCapabilities) {
   const [format] = imageFormats;
   const offers = {
@@ -215,7 +219,8 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     const filter = { content: content as Volume['content'] | undefined, vmid };
     const volumes = await manager.list(storage, filter);
     const seesAll = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
-    // Asked once for each owner: a guest's volumes are seen by the same people.
+    // Cache the permission check per content type and owner, because the result is the same for all such
+    // volumes.
     const seen = new Map<string, boolean>();
     const isSeen = (volume: Volume) => {
       const key = `${volume.content} ${volume.vmid}`;
@@ -232,7 +237,8 @@ function contentHandlers(table: HandlerTable, services: Services): void {
   });
 
   const allocate = (params: ParamsOf<typeof volumeAllocate>, call: Call) => {
-    // The disk is that guest's from now on, or keeps its number from being used.
+    // Require permissions on the VMID, because the new disk either belongs to that guest or blocks the VMID
+    // from being used.
     call.demand(`/vms/${params.vmid}`, ['VM.Config.Disk', 'VM.Allocate'], true);
     return allocateVolume(manager, params);
   };
@@ -289,14 +295,20 @@ function contentHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
-/** Whether a volume exists is told only to those who may look at its storage. */
+/**
+ * Requires permission to see the storage. Call this first, so that other callers cannot learn whether a
+ * volume exists.
+ */
 export function demandSight(call: Call, storage: string): void {
   if (!call.can(`/storage/${storage}`, ['Datastore.Allocate'])) {
     call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
   }
 }
 
-/** Thousands in a list: properties that are there one by one cost a fifth of as many spread objects. */
+/**
+ * Formats a volume for a listing, which can have thousands of rows. Assigning the properties individually is
+ * five times faster than spreading objects.
+ */
 function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
   const { volid, content, format, size, used, ctime, vmid, parent, notes, encrypted, verified } = volume;
   const shown: ResultOf<typeof volumeList>[number] = { volid, content, format, size, used };
@@ -341,7 +353,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       if (delay === undefined) return upid;
       const signal = withTimeLimit(call.signal, delay * 1000);
       const row = await tasks.wait(upid, signal).catch(() => undefined);
-      // Null says that it is done, so a failure is left to the task to tell.
+      // Null means success. On failure or timeout, return the UPID so that the client can check the task.
       return row?.status === 'OK' ? null : upid;
     },
   });
@@ -371,7 +383,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       if (isHere(params)) await copyVolume(services, copy, task);
       else await copyToNode(services, { ...copy, node: params.target_node ?? '' }, task);
       if (!params.delete) return;
-      // The copy stays, whatever comes now.
+      // Keep the copy even if removing the source fails.
       task.keep();
       await remove(copy.source, task);
     },
@@ -386,8 +398,8 @@ const copyOf = (params: ParamsOf<typeof volumeCopy>) => ({
 });
 
 /**
- * Administrators of both storages reach all that is on them anyway; a snippet may be a program that the node runs as
- * root.
+ * Requires Datastore.Allocate on both storages, which already gives access to all their content. Only root
+ * may copy snippets, because a snippet can be a script that the node runs as root.
  */
 function demandCopy(call: Call, { source, target }: { source: string; target: string }): void {
   if (call.isRoot) return;
@@ -407,13 +419,14 @@ function incomingHandlers(table: HandlerTable, services: Services): void {
   table.onTask(storageUpload, {
     async check(params, call) {
       if (call.uploadSize === undefined) {
-        // Without this a caller could name a file that the gateway is receiving for somebody else.
+        // Reject requests that are not uploads. Otherwise a caller could name a file that the gateway is
+        // receiving for another user.
         throw new ParameterError({
           filename: msg('storage.notMultipart')`upload the file as multipart/form-data`,
         });
       }
       await checkUpload(services, params, call.uploadSize);
-      // From here on the received file is the task's to remove, even if its worker never begins.
+      // The task now owns the received file and must remove it, even if its worker never starts.
       const path = params.tmpfilename;
       return path === undefined ? [] : [{ name: stagedFileUndo, args: { path } }];
     },

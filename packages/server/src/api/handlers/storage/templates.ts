@@ -1,4 +1,4 @@
-/** Templates of containers: the catalogue, and images from OCI registries. */
+/** Handlers for container templates from the catalog and from OCI registries. */
 
 import {
   ociPull,

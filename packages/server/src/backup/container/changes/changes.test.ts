@@ -1,4 +1,7 @@
-/** Archives that take over what has not changed are, to the byte, what they would be if all files had been read. */
+/**
+ * Checks that an archive which reuses unchanged files is byte-identical to an archive created by reading all
+ * files.
+ */
 import { createReadStream } from 'node:fs';
 import {
   appendFile,
@@ -36,7 +39,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-/** Noise that no chunk finds twice; the same each time. */
+/** Returns deterministic pseudo-random data that contains no duplicate chunks. */
 function noise(size: number, seed: number): Buffer {
   const data = Buffer.alloc(size);
   let value = seed;
@@ -49,15 +52,18 @@ function noise(size: number, seed: number): Buffer {
 
 interface Made {
   readonly name: string;
-  /** The archive and its catalog. */
+  /** Contents of the archive (`bytes`) and of its catalog (`listed`). */
   readonly bytes: Buffer;
   readonly listed: Buffer;
-  /** Names that tar has read, and what was new in the datastore. */
+  /** Paths that tar read (`read`) and number of new bytes in the datastore (`stored`). */
   readonly read: readonly string[];
   readonly stored: number;
 }
 
-/** `change`: the files are read from a copy, and this is done to them meanwhile. */
+/**
+ * Backs up the test tree. If `change` is given, the backup reads from a copy, and `change` modifies the
+ * original files in the meantime.
+ */
 async function backUp(
   last?: string,
   exclude: readonly string[] = [],
@@ -104,7 +110,10 @@ async function backUp(
   };
 }
 
-/** Files that change right now may do so again unseen, so that they count as changed the next time. */
+/**
+ * Waits until the files are old enough to be reused. A file modified within the last second always counts as
+ * changed in the next backup, because a second write might not update its timestamp.
+ */
 const untilSettled = () => sleep(1100);
 
 test('only what has changed is read, and the archive is the same as of all files', async () => {
@@ -124,7 +133,7 @@ test('only what has changed is read, and the archive is the same as of all files
   expect(same.bytes.equals(first.bytes)).toBe(true);
   expect(same.listed.equals(first.listed)).toBe(true);
   expect(same.stored).toBe(0);
-  // A file with two names is read each time, and the folder that it is in is looked into.
+  // A file with hard links is read every time, and so is its parent directory.
   expect(same.read.filter((name) => !name.startsWith('./srv'))).toEqual(['.']);
   expect(same.read).toContain('./srv/twin');
 
@@ -140,7 +149,7 @@ test('only what has changed is read, and the archive is the same as of all files
   expect(next.listed.equals(whole.listed)).toBe(true);
   for (const name of ['./lib/deep/b', './bin/c', './etc/d', './lib/new']) expect(next.read).toContain(name);
   expect(next.read).not.toContain('./lib/a');
-  // And the one after that takes over what was taken over.
+  // The following backup can reuse parts that were themselves reused.
   const after = await backUp(next.name);
   expect(after.bytes.equals(whole.bytes)).toBe(true);
   expect(after.read.filter((name) => !name.startsWith('./srv'))).toEqual(['.']);

@@ -1,9 +1,11 @@
 /**
- * What a backup of a container notes of each file beside the archive: how the file system described it, and how many bytes of the
- * archive belong to it. By that the next backup finds what has stayed the same, and where it is.
+ * The journal is stored next to a container's archive. It records a fingerprint of each file's metadata and
+ * the number of archive bytes that belong to the file. The next backup uses it to detect unchanged files and
+ * to locate them in the archive.
  *
- * JSON, a line each, in the order of the archive: the excluded patterns; then `[path, facts, length]` for files and folders, and
- * `[length]` for the end of a folder. There are no places in it, so that most of it is stored once.
+ * The format is JSON Lines, in archive order. The first line holds the exclude patterns. It is followed by
+ * `[path, facts, length]` for each file or directory and `[length]` for the end of a directory. The journal
+ * contains no offsets, so most of it is deduplicated.
  */
 import type { BigIntStats } from 'node:fs';
 import type { FileType } from '../pxar/file-entry.ts';
@@ -11,16 +13,16 @@ import type { FileType } from '../pxar/file-entry.ts';
 export const journalName = 'root.journal';
 
 export interface JournalItem {
-  /** From the root of the archive, '' for the root; absent at the end of a folder. */
+  /** Path relative to the archive root, or '' for the root itself. Absent for an end-of-directory marker. */
   readonly path?: string;
-  /** '' when nothing can prove that the file has stayed the same. */
+  /** Fingerprint of the file's metadata, or '' if the metadata cannot prove that the file is unchanged. */
   readonly facts: string;
-  /** Bytes in the archive. Those of a folder are in two parts: in front of what is in it, and behind. */
+  /** Length in the archive in bytes. A directory has two items, one before and one after its contents. */
   readonly length: number;
 }
 
 export interface PlacedItem extends JournalItem {
-  /** Where it begins in the archive. */
+  /** Offset in the archive. */
   readonly start: number;
 }
 
@@ -47,7 +49,10 @@ export class JournalWriter {
   }
 }
 
-/** Nothing when other patterns were excluded then: what is missing would count as unchanged. */
+/**
+ * Parses a journal. Yields nothing if it was written with different exclude patterns, because files missing
+ * from that backup would be treated as unchanged.
+ */
 export async function* readJournal(
   pieces: AsyncIterable<Buffer>,
   exclude: readonly string[],
@@ -82,7 +87,7 @@ async function* linesOf(pieces: AsyncIterable<Buffer>): AsyncGenerator<string> {
   }
 }
 
-/** Undefined for sockets, which no backup has. */
+/** Returns the file type, or undefined for sockets, which are never backed up. */
 export function typeOf(stats: BigIntStats): FileType | undefined {
   if (stats.isFile()) return 'file';
   if (stats.isDirectory()) return 'folder';
@@ -93,8 +98,11 @@ export function typeOf(stats: BigIntStats): FileType | undefined {
 }
 
 /**
- * Any change of a file, its attributes or its place on the disk shows in here. `settled` (ns since the epoch): what has changed
- * later may change again within the same tick of the clock. Further names of a file depend on where the first one is.
+ * Returns a fingerprint that changes whenever the file's content, attributes or inode change. Returns '' if
+ * the file cannot be reused:
+ * - Its ctime is at or after `settled` (ns since the epoch), so it could change again within the same clock
+ *   tick.
+ * - It has hard links, whose records depend on the offset of the first link.
  */
 export function factsOf(stats: BigIntStats, settled: bigint): string {
   const type = typeOf(stats);
@@ -102,7 +110,7 @@ export function factsOf(stats: BigIntStats, settled: bigint): string {
   return [type, stats.size, stats.mtimeNs, stats.ctimeNs, stats.ino].join(' ');
 }
 
-/** What the catalog says of an unchanged file. */
+/** Returns the catalog data of an unchanged file, parsed from its fingerprint. */
 export function listedFacts(facts: string): { type: FileType; size: number; time: { seconds: number } } {
   const [type = 'file', size, changed = 0] = facts.split(' ');
   const seconds = Math.floor(Number(changed) / 1e9);

@@ -1,4 +1,4 @@
-/** A container's archive in its last backup, of which the new one takes over what has not changed. */
+/** Reuses the unchanged parts of a container's previous archive in a new backup. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { StoredBackup } from '../../../storage/datastore/datastore.ts';
@@ -9,10 +9,10 @@ import type { LastArchive } from '../pxar/writer.ts';
 import { JournalWriter, journalName, type PlacedItem, readJournal } from './journal.ts';
 import { factsAt, findUnchanged, isBefore, type UnchangedPart } from './unchanged.ts';
 
-/** Of the file with the names that tar has to read. */
+/** Name of the file that lists the paths for tar to read. */
 export const namesFile = 'names';
 
-/** Of the time a file system notes, and of the clock that it is compared with (ns). */
+/** Assumed resolution of file system timestamps and of the clock they are compared with, in ns. */
 const tick = 1_000_000_000n;
 
 export interface TakenOver {
@@ -20,7 +20,10 @@ export interface TakenOver {
   readonly journal: StoredStream;
 }
 
-/** Undefined when the backup has no notes of its files, or none that this program knows. */
+/**
+ * Opens the archive and journal of a backup. Returns undefined if the backup lacks the archive or a journal
+ * in Ryokan's format.
+ */
 export async function lastArchiveIn(backup: StoredBackup, name: string): Promise<TakenOver | undefined> {
   const has = (file: string) => backup.files.some(({ filename }) => filename === `${file}.didx`);
   if (!has(name) || !has(journalName)) return undefined;
@@ -30,7 +33,7 @@ export async function lastArchiveIn(backup: StoredBackup, name: string): Promise
 }
 
 export class ContainerChanges implements LastArchive {
-  /** Bytes of the archive that are taken over. */
+  /** Number of bytes reused from the previous archive. */
   unchanged = 0;
   private readonly settled = BigInt(Date.now()) * 1_000_000n - tick;
   private readonly journal: JournalWriter;
@@ -38,7 +41,7 @@ export class ContainerChanges implements LastArchive {
   private root = '';
   private old: AsyncIterator<PlacedItem> | undefined;
 
-  /** Made before the container is held. */
+  /** Must be constructed before the container is suspended or snapshotted. */
   constructor(
     private readonly last: TakenOver | undefined,
     private readonly exclude: readonly string[],
@@ -49,8 +52,9 @@ export class ContainerChanges implements LastArchive {
   }
 
   /**
-   * Writes the names of what has changed below `root` to a file in `folder`. `own`: the container's files, when `root` is a copy of them. They
-   * may change from now on: that shows in their times.
+   * Writes the paths of the changed files under `root` to a file in `folder`. If `root` is a copy, `own` is
+   * the path of the container's original files. The originals may keep changing, because their timestamps
+   * will reveal any change.
    */
   async find(root: string, folder: string, signal: AbortSignal, own = root): Promise<void> {
     this.root = own;

@@ -1,6 +1,7 @@
 /**
- * Finds what has not changed in a container's tree since its last backup. That is taken over in parts as long as possible: files
- * and folders that lie side by side, with all that is in them. All else is read by tar.
+ * Finds the parts of a container's tree that are unchanged since the last backup. Adjacent unchanged files
+ * and directories are merged into ranges that are as long as possible and are copied from the previous
+ * archive. tar reads everything else.
  */
 import type { BigIntStats } from 'node:fs';
 import { type FileHandle, lstat, open, readdir } from 'node:fs/promises';
@@ -8,31 +9,37 @@ import { join } from 'node:path';
 import { run } from '../../../host/process/exec.ts';
 import { factsOf, type PlacedItem, typeOf } from './journal.ts';
 
-/** A part of the last archive. */
+/** A byte range of the previous archive. */
 export interface UnchangedPart {
-  /** Path of what begins it. */
+  /** Path of the first item in the range. */
   readonly first: string;
   readonly start: number;
   readonly end: number;
 }
 
-/** With its place in the list of all names. */
+/** An unchanged part together with its byte range in the list of all paths. */
 interface ListedPart extends UnchangedPart {
   readonly from: number;
   readonly to: number;
 }
 
-/** Bytes. Reading less again is as quick as to begin and end a part. */
+/**
+ * Minimum size of a reused part. For smaller parts, rereading the files is as fast as starting and ending a
+ * part.
+ */
 const shortestPart = 4 * 1024 ** 2;
 const statsAtOnce = 64;
 
 export interface SearchOptions {
-  /** See factsOf. */
+  /** See `fileFingerprint`. */
   readonly settled: bigint;
   readonly signal: AbortSignal;
 }
 
-/** Writes the names that tar has to read to `names`, each with a zero behind it. Gives the other parts, in order. */
+/**
+ * Writes the NUL-terminated paths that tar must read to the file `names`. Returns the unchanged parts in
+ * archive order.
+ */
 export async function findUnchanged(
   root: string,
   journal: AsyncIterator<PlacedItem>,
@@ -66,13 +73,13 @@ async function copyBytes(source: FileHandle, from: number, to: number, target: F
   }
 }
 
-/** In the order of an archive, what is in a folder comes before the folder's next neighbour. */
+/** Compares paths in archive order, in which a directory's contents come before its next sibling. */
 export function isBefore(path: string, other: string): boolean {
   const key = (text: string) => Buffer.from(text.replaceAll('/', '\0'));
   return Buffer.compare(key(path), key(other)) < 0;
 }
 
-/** Goes through the last backup in step with the tree. */
+/** Iterates over the previous backup's journal in step with the tree walk. */
 class Cursor {
   next: PlacedItem | undefined;
   private isOpen = true;
@@ -85,7 +92,10 @@ class Cursor {
     this.next = done ? undefined : value;
   }
 
-  /** Steps over the item of this path, if there is one. */
+  /**
+   * Advances to `path`, then consumes and returns its item. Returns undefined if the journal has no such
+   * item.
+   */
   async take(path: string): Promise<PlacedItem | undefined> {
     while (this.next && (this.next.path === undefined || isBefore(this.next.path, path))) await this.step();
     const found = this.next;
@@ -96,7 +106,7 @@ class Cursor {
 }
 
 class Search {
-  /** Bytes in the list of all names. */
+  /** Current length of the list of all paths, in bytes. */
   listed = 0;
   private unwritten: Buffer[] = [];
   private readonly parts: ListedPart[] = [];
@@ -112,7 +122,7 @@ class Search {
     await this.last.step();
     const stats = await lstat(this.root, { bigint: true });
     await settle(this.root);
-    // The root itself has no name in an archive, and is always written anew.
+    // The root has no name in an archive and is always rewritten.
     await this.note(Buffer.from('.'));
     await this.last.take('');
     this.keep((await this.inside(Buffer.alloc(0), stats)).parts);
@@ -120,7 +130,7 @@ class Search {
     return this.parts.sort((a, b) => a.from - b.from);
   }
 
-  /** All of it as one part, when nothing in it has changed. */
+  /** Visits a file or directory and returns it as a single part if nothing in it has changed. */
   private async look(path: Buffer, stats: BigIntStats, device: bigint): Promise<ListedPart | undefined> {
     const from = this.listed;
     await this.note(Buffer.concat([Buffer.from('./'), path]));
@@ -144,7 +154,7 @@ class Search {
     return undefined;
   }
 
-  /** What is unchanged in a folder, and whether that is all. */
+  /** Returns the unchanged parts of a directory and whether they cover all its entries. */
   private async inside(
     folder: Buffer,
     { dev }: BigIntStats,
@@ -188,10 +198,16 @@ class Search {
   }
 }
 
-/** A program that writes by way of mapped memory changes a file's time only at its first write after this. */
+/**
+ * Syncs the file system. A write through a memory mapping updates the file's timestamp only if it is the
+ * first write since the page was flushed.
+ */
 const settle = (path: Buffer): Promise<unknown> => run('sync', ['--file-system', path.toString('utf8')]);
 
-/** For the notes of this backup. '' for a name that is no text. */
+/**
+ * Returns the fingerprint of a file for the new journal, or '' if `lstat` fails, for example because the name
+ * is not valid UTF-8.
+ */
 export const factsAt = (root: string, path: string, settled: bigint): Promise<string> =>
   lstat(join(root, path), { bigint: true }).then(
     (stats) => factsOf(stats, settled),

@@ -1,11 +1,11 @@
-/** Access control lists: text as tar has them (acl(5), with numbers for ids), records as pxar has them. */
+/** Converts ACLs between the text form used by tar (acl(5), with numeric IDs) and pxar records. */
 import { numbers, type RecordType, record, unset } from './format.ts';
 
 interface AclEntry {
   readonly tag: string;
-  /** Empty for the owner, the group, the mask and the others. */
+  /** User or group ID. Empty for the owner, owning group, mask and other entries. */
   readonly id: string;
-  /** read 4, write 2, execute 1 */
+  /** Permission bits: read = 4, write = 2, execute = 1. */
   readonly bits: number;
 }
 
@@ -24,7 +24,10 @@ const parse = (text: string): AclEntry[] =>
 const entryRecord = (type: RecordType, { id, bits }: AclEntry): Buffer =>
   record(type, numbers(BigInt(id), bits));
 
-/** The mode of the file has the rest: of a file with a mask, its group bits are that mask. */
+/**
+ * Converts ACLs to pxar records. The remaining entries are stored in the file mode. If the ACL has a mask,
+ * the mode's group bits hold that mask.
+ */
 export function aclRecords(acl: string | undefined, defaultAcl: string | undefined): Buffer[] {
   const access = parse(acl ?? '');
   const group = access.find(({ tag, id }) => tag === 'group' && id === '');
@@ -45,13 +48,13 @@ export function aclRecords(acl: string | undefined, defaultAcl: string | undefin
   ];
 }
 
-/** What the records of a file say, as text again. */
+/** Converts the ACL records of a file back to text. */
 export class AclReader {
   private readonly named: string[] = [];
   private readonly standard: string[] = [];
   private group: number | undefined;
 
-  /** False for a record that has nothing to do with it. */
+  /** Consumes an ACL record. Records of other types are ignored. */
   take(type: RecordType, content: Buffer): boolean {
     const value = (place: number) => content.readBigUInt64LE(place * 8);
     const named = (tag: string) => `${tag}:${value(0)}:${textOf(Number(value(1)))}`;

@@ -1,6 +1,7 @@
 /**
- * `catalog.pcat1`: names, sizes and times of the files in an archive, which lets Proxmox Backup Server show them without reading
- * it. Folders come behind what is in them.
+ * Writes `catalog.pcat1`, which lists the names, sizes and timestamps of the files in an archive. Proxmox
+ * Backup Server uses it to browse the files without reading the archive. Each directory is written after its
+ * contents.
  */
 import type { FileEntry, FileType } from './file-entry.ts';
 
@@ -35,7 +36,7 @@ export class Catalog {
 
   constructor(private readonly output: CatalogOutput) {}
 
-  /** `archive`: its full name, `root.pxar.didx`. */
+  /** Starts the catalog. `archive` is the full archive name, such as `root.pxar.didx`. */
   async begin(archive: string): Promise<void> {
     await this.write(magic);
     this.open.push({ name: '', entries: [] }, { name: archive, entries: [] });
@@ -62,7 +63,7 @@ export class Catalog {
     this.open.at(-1)?.entries.push({ data: head('d', folder.name), start });
   }
 
-  /** The archive's folder and the root, then where that begins. */
+  /** Writes the archive's directory, the root directory, and finally the offset of the root directory. */
   async finish(): Promise<void> {
     await this.leave();
     const start = this.position;
@@ -83,7 +84,10 @@ const head = (letter: string, name: string): Buffer => {
   return Buffer.concat([Buffer.from(letter), number(text.length), text]);
 };
 
-/** Seven bits a byte, the lowest first; the top bit says that more follow. */
+/**
+ * Encodes a varint with seven bits per byte, least significant first. The top bit is set if more bytes
+ * follow.
+ */
 function number(value: number): Buffer {
   const bytes: number[] = [];
   let rest = value;
@@ -91,7 +95,7 @@ function number(value: number): Buffer {
   return Buffer.from([...bytes, rest]);
 }
 
-/** Of a negative number, all bytes have the top bit, and a zero follows. */
+/** Encodes a signed varint. A negative number has the top bit set in every byte and ends with a zero byte. */
 function signed(value: number): Buffer {
   if (value >= 0) return number(value);
   const bytes: number[] = [];

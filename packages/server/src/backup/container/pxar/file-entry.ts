@@ -1,29 +1,29 @@
-/** A file as tar and pxar archives describe it. */
+/** File metadata shared by tar and pxar archives. */
 
 export type FileType = 'file' | 'folder' | 'symlink' | 'hardlink' | 'character' | 'block' | 'fifo';
 
 export interface FileEntry {
-  /** From the root of the archive, without `./`; '' for the root itself. */
+  /** Path relative to the archive root, without `./`. The root itself is ''. */
   readonly path: string;
   readonly type: FileType;
   /** Permission bits. */
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
-  /** Of the last change: seconds since the epoch, and nanoseconds. */
+  /** Modification time, as seconds since the epoch plus nanoseconds. */
   readonly time: { readonly seconds: number; readonly nanoseconds: number };
-  /** Bytes of a file. */
+  /** Size of a regular file in bytes. */
   readonly size: number;
-  /** Target of a symbolic link; path of the first name for another one of the same file. */
+  /** Target of a symbolic link or, for a hard link, the first path of the file in the archive. */
   readonly link: string;
   readonly device: { readonly major: number; readonly minor: number };
   readonly xattrs: ReadonlyMap<string, Buffer>;
-  /** In the text form of acl(5), with ids as numbers. */
+  /** ACL in the text form of acl(5), with numeric IDs. */
   readonly acl?: string;
   readonly defaultAcl?: string;
 }
 
-/** A part of a file that holds data; what lies between such parts reads as zeros. */
+/** A range of a file that contains data. The holes between ranges read as zeros. */
 export interface DataRange {
   readonly offset: number;
   readonly length: number;

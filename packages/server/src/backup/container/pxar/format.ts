@@ -1,6 +1,6 @@
 /**
- * The archive format of Proxmox Backup Server for files. Records of a type, their length with these 16 bytes, and content; source
- * of the numbers: pxar/src/format/mod.rs.
+ * Defines pxar, the file archive format of Proxmox Backup Server. Each record has a 16-byte header (type and
+ * total length including the header) followed by its content. The constants come from pxar/src/format/mod.rs.
  */
 
 export const recordTypes = {
@@ -62,7 +62,7 @@ export function numbers(...values: readonly (number | bigint)[]): Buffer {
 const mask = 0xffffffffffffffffn;
 const rotate = (value: bigint, bits: bigint): bigint => ((value << bits) | (value >> (64n - bits))) & mask;
 
-/** SipHash-2-4 of a file's name, by which folders are searched. */
+/** Returns the SipHash-2-4 of a file name, which is the key for directory lookups. */
 export function nameHash(name: Buffer): bigint {
   const [k0, k1] = [0x83ac3f1cfbb450dbn, 0xaa4f1b6879369fbdn];
   let [a, b, c, d] = [
@@ -98,7 +98,10 @@ export function nameHash(name: Buffer): bigint {
   return a ^ b ^ c ^ d;
 }
 
-/** Sorted items as a complete binary search tree, level by level: item i has its smaller child at 2i+1. */
+/**
+ * Arranges sorted items as a complete binary search tree in level order. The left child of item i is at index
+ * 2i+1.
+ */
 export function asTree<T>(sorted: readonly T[]): T[] {
   const tree = new Array<T>(sorted.length);
   let next = 0;

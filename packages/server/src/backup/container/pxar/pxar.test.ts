@@ -1,4 +1,4 @@
-/** Trees on their way from tar to pxar and back, against a known archive and GNU tar. */
+/** Tests the conversion from tar to pxar and back against a known-good archive and GNU tar. */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { link, mkdir, mkdtemp, rm, stat, symlink, truncate, utimes, writeFile } from 'node:fs/promises';
@@ -69,12 +69,13 @@ test('an archive is, to the byte, what the format asks for', async () => {
   expect(createHash('sha256').update(archive).digest('hex')).toBe(
     'e62809cef51c828ac576b8df35186a26a8c8f33be53aa752a2d71ce7cad1ce13',
   );
-  // Magic, the archive's folder with `a`, the root with the archive, and where that begins.
+  // The catalog consists of the magic number, the archive's directory with `a`, the root with the archive,
+  // and the offset of the root.
   const names = Buffer.concat(list.parts).toString('latin1');
   expect([names.includes('f\x01a\x05'), names.includes('d\x0eroot.pxar.didx')]).toEqual([true, true]);
 });
 
-/** As newer clients store containers: names and facts in one stream, contents in the other. */
+/** Newer clients store containers this way, with metadata in one stream and file contents in another. */
 test('an archive whose contents are in a second file is read, too', async () => {
   const store = await new FolderDatastore(folder).begin({ type: 'ct', vmid: 100, time: 1 });
   const put = async (name: string, ...parts: readonly Buffer[]) => {
@@ -145,7 +146,7 @@ test('a tree of GNU tar comes back with all that its files have', async () => {
   await output.finish();
   await archive.finish(output.index);
   await store.finish();
-  // Nothing of the hole but one chunk of zeros.
+  // The hole in the sparse file takes up only a single chunk of zeros.
   expect(output.stored).toBeLessThan(2_000_000);
   const backup = await new FolderDatastore(join(folder, 'store')).open(store.name);
   const again = join(folder, 'again.tar');

@@ -1,6 +1,6 @@
 /**
- * Reads pxar archives, also those whose contents are in a second file (`.mpxar`, `.ppxar`), and gives their files as a tar archive:
- * whatever works with containers reads that.
+ * Reads pxar archives, including split archives (`.mpxar`, `.ppxar`), and converts them to tar, the format
+ * that the rest of the container code consumes.
  */
 import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { AclReader } from './acl.ts';
@@ -8,7 +8,7 @@ import type { FileEntry, FileType } from './file-entry.ts';
 import { modeTypes, type RecordType, recordHeader, recordTypes } from './format.ts';
 import { tarEnd, tarHeader, tarPadding } from './tar-writer.ts';
 
-/** Of a record that is no file's content. */
+/** Maximum size of a record other than a file payload. */
 const longestRecord = 16 * 1024 ** 2;
 
 const typeNames = new Map<bigint, RecordType>(
@@ -27,7 +27,7 @@ interface FoundFile {
   readonly payload?: Payload;
 }
 
-/** `contents`: the second file, where there is one. */
+/** Converts a pxar archive to a tar stream. `contents` is the payload stream of a split archive. */
 export async function* pxarAsTar(archive: StoredStream, contents?: StoredStream): AsyncGenerator<Buffer> {
   for await (const { entry, payload } of readPxar(archive, contents)) {
     const ranges = payload ? payload.stream.ranges(payload.offset, payload.length) : [];
@@ -61,7 +61,8 @@ export async function* readPxar(archive: StoredStream, contents?: StoredStream):
     }
     if (type === 'version' || type === 'prelude') continue;
     if (length > longestRecord) throw new Error('the archive is damaged');
-    // A folder, fifo or socket has nothing behind its attributes.
+    // A directory, FIFO or socket has no record after its attributes, so the next name or goodbye record
+    // completes it.
     if ((type === 'filename' || type === 'goodbye') && file) {
       const entry = file.entry();
       if (entry.type === 'folder') folders.push(entry.path);
@@ -100,7 +101,7 @@ function demand(file: FileBuilder | undefined): FileBuilder {
   throw new Error('the archive is damaged');
 }
 
-/** Gathers what the records say of a file. */
+/** Collects the records of a file into a `FileEntry`. */
 class FileBuilder {
   private mode = 0;
   private facts = { uid: 0, gid: 0, time: { seconds: 0, nanoseconds: 0 } };
@@ -116,7 +117,7 @@ class FileBuilder {
     return (this.mode & 0o170000) === modeTypes.socket;
   }
 
-  /** True when the file is complete with it. */
+  /** Consumes a record. Returns true if the record completes the file. */
   take(type: RecordType, content: Buffer): boolean {
     if (type === 'entry' || type === 'oldEntry') this.readFacts(content, type === 'oldEntry');
     else if (type === 'xattr') {

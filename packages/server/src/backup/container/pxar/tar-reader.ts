@@ -1,9 +1,9 @@
-/** Reads what GNU tar writes with `--format=posix`, sparse files included. */
+/** Reads archives written by GNU tar with `--format=posix`, including sparse files. */
 import type { ByteReader } from '../../../util/byte-reader.ts';
 import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 
 const block = 512;
-/** Headers of one file, with its attributes. */
+/** Maximum size of a file's extended header, which includes its attributes. */
 const longestHeader = 16 * 1024 ** 2;
 
 const types: Readonly<Record<string, FileType>> = {
@@ -20,9 +20,9 @@ const types: Readonly<Record<string, FileType>> = {
 
 export interface TarMember {
   readonly entry: FileEntry;
-  /** Where a file has data, in order. */
+  /** Data ranges of the file, in order. */
   readonly ranges: readonly DataRange[];
-  /** The data of all ranges, one behind the other; what is not taken is skipped. */
+  /** Concatenated data of all ranges. Data that the consumer does not read is skipped. */
   readonly data: AsyncIterable<Buffer>;
 }
 
@@ -30,7 +30,7 @@ export async function* readTar(bytes: ByteReader): AsyncGenerator<TarMember> {
   let records = new Map<string, Buffer>();
   for (;;) {
     const header = await bytes.read(block);
-    // Two blocks of zeros are the end.
+    // A tar archive ends with two blocks of zeros.
     if (header.length < block || header.every((byte) => byte === 0)) return;
     const kind = header.toString('latin1', 156, 157);
     const size = numberIn(header, 124, 12);
@@ -104,7 +104,10 @@ function xattrsIn(records: ReadonlyMap<string, Buffer>): Map<string, Buffer> {
   );
 }
 
-/** `count`, then offset and length of each part, a number a line; filled up to whole blocks. */
+/**
+ * Reads a sparse map: the number of ranges, then the offset and length of each range. There is one number per
+ * line, and the map is padded to whole blocks.
+ */
 async function readMap(bytes: ByteReader): Promise<DataRange[]> {
   const numbers: number[] = [];
   let text = '';
@@ -122,7 +125,10 @@ async function readMap(bytes: ByteReader): Promise<DataRange[]> {
   return ranges.filter(({ length }) => length > 0);
 }
 
-/** `27 mtime=1700000000.123456\n`: the length counts all of the record. Values may hold any bytes. */
+/**
+ * Parses pax records such as `27 mtime=1700000000.123456`, each ending in a newline. The length covers the
+ * entire record. Values may contain arbitrary bytes.
+ */
 function recordsIn(data: Buffer): Map<string, Buffer> {
   const found = new Map<string, Buffer>();
   for (let place = 0; place < data.length; ) {
@@ -136,7 +142,9 @@ function recordsIn(data: Buffer): Map<string, Buffer> {
   return found;
 }
 
-/** `-1.25` is a quarter of a second after -2. */
+/**
+ * Parses a pax timestamp. Nanoseconds are never negative, so `-1.25` becomes -2 seconds plus 0.75 seconds.
+ */
 export function timeOf(text: string): FileEntry['time'] {
   const [, sign = '', whole = '0', part = ''] = /^(-?)(\d+)(?:\.(\d+))?/.exec(text) ?? [];
   const nanoseconds = Number(part.padEnd(9, '0').slice(0, 9));
@@ -152,7 +160,7 @@ const textIn = (header: Buffer, place: number, length: number): string => {
   return field.toString('utf8', 0, end < 0 ? length : end);
 };
 
-/** Octal digits; large numbers as bytes behind a set top bit. */
+/** Parses a numeric header field, which is octal, or base-256 if the top bit of the first byte is set. */
 function numberIn(header: Buffer, place: number, length: number): number {
   const first = header[place] ?? 0;
   if (!(first & 0x80)) return Number.parseInt(textIn(header, place, length).trim() || '0', 8);

@@ -1,4 +1,4 @@
-/** Writes a tar archive as GNU tar reads it, with attributes and sparse files. */
+/** Writes tar archives in a format that GNU tar can read, including attributes and sparse files. */
 import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 
 const block = 512;
@@ -12,7 +12,10 @@ const kinds: Readonly<Record<FileType, string>> = {
   fifo: '6',
 };
 
-/** What stands in front of a file's data. `ranges`: where it has some; whole without holes. */
+/**
+ * Returns the headers that precede a file's data. `ranges` lists the data ranges. A file without holes has a
+ * single range.
+ */
 export function tarHeader(entry: FileEntry, ranges: readonly DataRange[]): Buffer {
   const { path, type, time, size, link, uid, gid } = entry;
   const stored = ranges.reduce((sum, { length }) => sum + length, 0);
@@ -55,13 +58,13 @@ export const tarEnd = Buffer.alloc(2 * block);
 const padded = (data: Buffer): Buffer => Buffer.concat([data, tarPadding(data.length)]);
 const nine = (nanoseconds: number): string => String(nanoseconds).padStart(9, '0');
 
-/** Before 1970, in the way of a person: `-1.25`. */
+/** Formats a timestamp before 1970 as a signed decimal, such as `-1.25`. */
 function decimal({ seconds, nanoseconds }: FileEntry['time']): string {
   if (nanoseconds === 0) return String(seconds);
   return `-${-seconds - 1}.${nine(1_000_000_000 - nanoseconds)}`;
 }
 
-/** A file that ends with a hole has an empty range at its end. */
+/** Encodes a sparse map. If the file ends in a hole, `ranges` must end with an empty range. */
 function mapOf(ranges: readonly DataRange[]): Buffer {
   const numbers = [ranges.length, ...ranges.flatMap(({ offset, length }) => [offset, length])];
   return padded(Buffer.from(numbers.map((number) => `${number}\n`).join('')));
@@ -82,7 +85,7 @@ function plainHeader(
   const header = Buffer.alloc(block);
   const octal = (value: number, place: number, length: number) =>
     header.write(value.toString(8).padStart(length - 1, '0'), place, 'latin1');
-  // The real name stands in the extended header.
+  // The real name is in the extended header.
   header.write('./file', 0, 'latin1');
   octal(mode, 100, 8);
   octal(0, 108, 8);

@@ -1,4 +1,4 @@
-/** Turns the tar archive of a container into a pxar archive and its catalog, as it comes. */
+/** Converts a container's tar stream to a pxar archive and its catalog on the fly. */
 import { createHash } from 'node:crypto';
 import type { ByteReader } from '../../../util/byte-reader.ts';
 import { listedFacts, type PlacedItem } from '../changes/journal.ts';
@@ -10,7 +10,7 @@ import { asTree, modeTypes, nameHash, numbers, record, recordStart, tailMarker }
 import { readTar, type TarMember } from './tar-reader.ts';
 
 export interface PxarOutput {
-  /** Bytes that went in. */
+  /** Number of bytes written so far. */
   readonly taken: number;
   write(bytes: Buffer): Promise<void>;
   zeros(length: number): Promise<void>;
@@ -18,14 +18,14 @@ export interface PxarOutput {
 
 interface Item {
   readonly hash: bigint;
-  /** Where its name begins, and its length with all that belongs to it. */
+  /** Offset of the item's name record. `length` covers the item and all its contents. */
   readonly start: number;
   readonly length: number;
 }
 
 interface OpenFolder {
   readonly path: string;
-  /** Where its name begins, and the record with its mode. */
+  /** Offset of the directory's name record. `entry` is the offset of the record that holds its mode. */
   readonly start: number;
   readonly entry: number;
   readonly name: Buffer;
@@ -34,18 +34,27 @@ interface OpenFolder {
 
 const capabilities = 'security.capability';
 
-/** What links a new archive to the last one; see changes/. */
+/** Gives the writer access to the previous archive, to reuse unchanged parts. See changes/. */
 export interface LastArchive {
-  /** Is told of each item as it is written: its path, which the end of a folder has none of, and its bytes. */
+  /**
+   * Called for each item written, with its path and length in bytes. `path` is undefined for an
+   * end-of-directory marker.
+   */
   note(path: string | undefined, length: number): Promise<void>;
-  /** Takes the next part that is the same as in the last archive, when its place is in front of `path`; undefined for the end. */
+  /**
+   * Consumes and returns the next unchanged part if it sorts before `path`. Pass undefined at the end of the
+   * archive to get the remaining parts.
+   */
   next(path: string | undefined): UnchangedPart | undefined;
   items(part: UnchangedPart): AsyncIterable<PlacedItem>;
-  /** Writes the part, and notes its items. */
+  /** Copies the part from the previous archive to the output. */
   copy(part: UnchangedPart): Promise<void>;
 }
 
-/** The tar archive has to name each folder before what is in it, and nothing else in between. */
+/**
+ * Converts a tar stream to pxar. The stream must be in depth-first order, with each directory immediately
+ * followed by its contents.
+ */
 export async function writePxar(
   bytes: ByteReader,
   output: PxarOutput,
@@ -63,7 +72,10 @@ export async function writePxar(
 
 class PxarWriter {
   private readonly open: OpenFolder[] = [];
-  /** Where each file began: further names of it point there. By a hash, as there may be millions. */
+  /**
+   * Offset of each file, used as the target of hard links. Keyed by a hash of the path, because there may be
+   * millions of files.
+   */
   private readonly places = new Map<number, number>();
 
   constructor(
@@ -72,7 +84,7 @@ class PxarWriter {
     private readonly last: LastArchive | undefined,
   ) {}
 
-  /** Parts of the last archive that come in front of `path`. */
+  /** Copies the unchanged parts of the previous archive that sort before `path`. */
   async copyUpTo(path: string | undefined): Promise<void> {
     for (let part = this.last?.next(path); part; part = this.last?.next(path)) await this.copy(part);
   }
@@ -111,7 +123,7 @@ class PxarWriter {
     }
     await this.leaveUntil(parentOf(path));
     const name = Buffer.from(path.slice(path.lastIndexOf('/') + 1));
-    // Folders that were left on the way have moved the end.
+    // Read the offset only now, because closing directories has advanced the output.
     const begin = this.output.taken;
     await this.output.write(record('filename', Buffer.concat([name, Buffer.alloc(1)])));
     if (type === 'folder') {
@@ -194,7 +206,7 @@ const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIn
 
 const placeOf = (path: string): number => createHash('sha1').update(path).digest().readUIntBE(0, 6);
 
-/** Mode, owner and attributes. */
+/** Returns the records for the file's mode, owner and attributes. */
 function factsOf(entry: FileEntry): Buffer[] {
   const { type, mode, uid, gid, time, xattrs } = entry;
   const facts = Buffer.alloc(40);

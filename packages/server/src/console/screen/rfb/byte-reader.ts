@@ -1,7 +1,7 @@
-/** Reads a stream in pieces of known length, and no faster than they are asked for. */
+/** Reads exact byte counts from a stream. Data is pulled only on demand, which applies backpressure. */
 import type { Readable } from 'node:stream';
 
-/** The peer has closed the stream. */
+/** Thrown when the peer has closed the stream. */
 export class EndOfStream extends Error {
   constructor() {
     super('the stream has ended');
@@ -16,7 +16,7 @@ export class ByteReader {
     this.#source = stream[Symbol.asyncIterator]();
   }
 
-  /** The next `length` bytes. Rejects with EndOfStream when fewer come. */
+  /** Reads exactly `length` bytes. Rejects with `EndOfStream` if the stream ends first. */
   async read(length: number): Promise<Buffer> {
     const parts = [this.#rest];
     let have = this.#rest.length;
@@ -30,7 +30,7 @@ export class ByteReader {
     return all.subarray(0, length);
   }
 
-  /** Passes over `length` bytes without keeping them. */
+  /** Discards the next `length` bytes without buffering them. */
   async skip(length: number): Promise<void> {
     let left = length - this.#rest.length;
     if (left <= 0) {
@@ -47,7 +47,7 @@ export class ByteReader {
     }
   }
 
-  /** Whatever comes next, as it comes. */
+  /** Returns any buffered bytes, or otherwise the next chunk from the stream. */
   async readSome(): Promise<Buffer> {
     const chunk = this.#rest.length > 0 ? this.#rest : await this.#next();
     this.#rest = Buffer.alloc(0);

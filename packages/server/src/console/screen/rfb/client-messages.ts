@@ -1,4 +1,7 @@
-/** What an RFB client says after the handshake: RFC 6143, 7.5, and SetDesktopSize of the registered extensions. */
+/**
+ * Parses the messages that an RFB client sends after the handshake (RFC 6143, 7.5), plus the registered
+ * SetDesktopSize extension.
+ */
 import type { Area } from '../framebuffer.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { type PixelFormat, pixelFormatLength, readPixelFormat } from './pixel-format.ts';
@@ -10,7 +13,7 @@ export type ClientMessage =
   | { readonly type: 'update-request'; readonly incremental: boolean; readonly area: Area }
   | { readonly type: 'key'; readonly down: boolean; readonly keysym: number }
   | { readonly type: 'pointer'; readonly buttons: number; readonly x: number; readonly y: number }
-  /** Latin-1, as RFC 6143 has it. Undefined: longer than anybody pastes, or in a form that was not agreed upon. */
+  /** Clipboard text, decoded as Latin-1 per RFC 6143. Undefined if the text exceeds the size limit. */
   | { readonly type: 'cut-text'; readonly text: string | undefined }
   | {
       readonly type: 'desktop-size';
@@ -19,7 +22,10 @@ export type ClientMessage =
       readonly screens: number;
     };
 
-/** Bytes of a clipboard that are kept; viewers send along what has been copied anywhere. */
+/**
+ * Maximum accepted clipboard size in bytes. Viewers forward everything that the user copies, in any
+ * application.
+ */
 const longestCutText = 256 * 1024;
 
 type Reader = (reader: ByteReader) => Promise<ClientMessage>;
@@ -69,7 +75,10 @@ const readers: Readonly<Record<number, Reader>> = {
 
 type Quad = [number, number, number, number];
 
-/** A negative length marks the extended clipboard, which is only for those who have been offered it. */
+/**
+ * Reads a ClientCutText message. A negative length indicates the extended clipboard format, which a client
+ * may use only if the server has offered it.
+ */
 async function readCutText(reader: ByteReader): Promise<ClientMessage> {
   const length = Math.abs((await reader.read(7)).readInt32BE(3));
   if (length > longestCutText) {
@@ -79,7 +88,10 @@ async function readCutText(reader: ByteReader): Promise<ClientMessage> {
   return { type: 'cut-text', text: (await reader.read(length)).toString('latin1') };
 }
 
-/** The next message. Rejects with RfbError for a type that does not exist, with EndOfStream at the end. */
+/**
+ * Reads the next message. Rejects with `RfbError` for an unknown message type and with `EndOfStream` when the
+ * stream ends.
+ */
 export async function readClientMessage(reader: ByteReader): Promise<ClientMessage> {
   const type = (await reader.read(1)).readUInt8(0);
   const read = readers[type];

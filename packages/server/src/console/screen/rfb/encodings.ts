@@ -1,11 +1,14 @@
-/** Rectangles of pixels as Raw and ZRLE (RFC 6143, 7.7.1 and 7.7.6), and the pseudo-encodings of this server. */
+/**
+ * Encodes pixel rectangles as Raw or ZRLE (RFC 6143, 7.7.1 and 7.7.6), and implements the pseudo-encodings
+ * that this server supports.
+ */
 import { constants, createDeflate } from 'node:zlib';
 import type { Area, Framebuffer } from '../framebuffer.ts';
 import { type PixelFormat, PixelWriter } from './pixel-format.ts';
 
 export const encoding = { raw: 0, zrle: 16, cursor: -239, extendedDesktopSize: -308 } as const;
 
-/** Header of a rectangle in an update. */
+/** Encodes the header of a rectangle in a framebuffer update. */
 export function rectangleHeader({ x, y, width, height }: Area, type: number): Buffer {
   const bytes = Buffer.alloc(12);
   [x, y, width, height].forEach((value, index) => {
@@ -21,10 +24,13 @@ export function rawRectangle(picture: Framebuffer, area: Area, format: PixelForm
 }
 
 const tileSize = 64;
-/** Colours of a tile that is sent as a palette and packed indices. */
+/** Maximum number of colors in a tile that is sent as a palette with packed indices. */
 const largestPalette = 16;
 
-/** ZRLE: tiles of 64 x 64 pixels, all in one zlib stream as long as the connection lasts. */
+/**
+ * Encodes rectangles as ZRLE, in tiles of 64x64 pixels. A single zlib stream is used for the lifetime of the
+ * connection.
+ */
 export class ZrleEncoder {
   readonly #deflate = createDeflate({ level: 6 });
   #output: Buffer[] = [];
@@ -33,7 +39,7 @@ export class ZrleEncoder {
     this.#deflate.on('data', (chunk: Buffer) => this.#output.push(chunk));
   }
 
-  /** One call at a time. */
+  /** Encodes one rectangle. Must not be called concurrently. */
   async rectangle(picture: Framebuffer, area: Area, format: PixelFormat): Promise<Buffer> {
     const data = await this.#compressed(tilesOf(picture, area, new PixelWriter(format, true)));
     const length = Buffer.alloc(4);
@@ -71,7 +77,10 @@ function tilesOf(picture: Framebuffer, area: Area, writer: PixelWriter): Buffer 
   return Buffer.concat(tiles);
 }
 
-/** Text has few colours: one, or a palette with packed indices; only what has more is sent pixel by pixel. */
+/**
+ * Encodes one tile. Text has few colors, so most tiles are sent as a solid color or as a palette with packed
+ * indices. Tiles with too many colors are sent as raw pixels.
+ */
 function tileOf(picture: Framebuffer, tile: Area, writer: PixelWriter): Buffer {
   const indexed = indexedTile(picture, tile);
   if (!indexed) return Buffer.concat([Buffer.of(0), pixelsOf(picture, tile, writer)]);
@@ -83,7 +92,10 @@ function tileOf(picture: Framebuffer, tile: Area, writer: PixelWriter): Buffer {
   return Buffer.concat([head, packed(indices, tile, bits)]);
 }
 
-/** A number for each pixel of a tile, and the colours that they stand for; undefined when those are too many. */
+/**
+ * Returns the palette of a tile and the palette index of each pixel, or undefined if the tile has too many
+ * colors.
+ */
 function indexedTile(
   { pixels, width }: Framebuffer,
   tile: Area,
@@ -109,7 +121,9 @@ function indexedTile(
   return { palette, indices };
 }
 
-/** Indices of 1, 2 or 4 bits, the first in the highest bits; each row begins with a byte of its own. */
+/**
+ * Packs indices into 1, 2 or 4 bits each, most significant bits first. Each row starts on a byte boundary.
+ */
 function packed(indices: Uint8Array, tile: Area, bits: number): Buffer {
   const rowLength = Math.ceil((tile.width * bits) / 8);
   const bytes = Buffer.alloc(rowLength * tile.height);
@@ -136,7 +150,10 @@ function pixelsOf({ pixels, width }: Framebuffer, area: Area, writer: PixelWrite
   return bytes;
 }
 
-/** The size of the picture. `reason` 1: a client asked for it; `status` 0 when it was granted. */
+/**
+ * Encodes the screen size as an ExtendedDesktopSize rectangle. `reason` is 1 if a client requested the
+ * resize, and `status` is 0 if the request was granted.
+ */
 export function desktopSizeRectangle(
   { width, height }: { readonly width: number; readonly height: number },
   reason: number,
@@ -150,7 +167,7 @@ export function desktopSizeRectangle(
   return Buffer.concat([head, screen]);
 }
 
-/** The pointer over text: a black bar with serifs and a white seam, drawn by the client. */
+/** Mouse pointer shape, a black I-beam with a white outline. The client draws it. */
 const pointerShape = [
   'wwwwwww',
   'wbbwbbw',

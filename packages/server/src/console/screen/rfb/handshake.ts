@@ -1,4 +1,7 @@
-/** The beginning of an RFB connection: version, VNC authentication, the two init messages (RFC 6143, 7.1 to 7.3). */
+/**
+ * Performs the RFB handshake, which consists of version negotiation, VNC authentication, ClientInit and
+ * ServerInit (RFC 6143, 7.1 to 7.3).
+ */
 import { createCipheriv, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Writable } from 'node:stream';
 import type { ByteReader } from './byte-reader.ts';
@@ -10,15 +13,18 @@ const vncAuthentication = 2;
 const passwordLength = 8;
 
 interface Greeting {
-  /** Its first 8 bytes count. */
+  /** VNC password. Only the first 8 bytes are used. */
   readonly password: string;
-  /** Shown as the title of the viewer's window. */
+  /** Title of the viewer window. */
   readonly name: string;
   readonly width: number;
   readonly height: number;
 }
 
-/** Resolves when the client may send messages. Rejects with RfbError when it has not the password. */
+/**
+ * Resolves when the handshake is complete and the client may send messages. Rejects with `RfbError` if the
+ * password is wrong.
+ */
 export async function performHandshake(
   reader: ByteReader,
   output: Writable,
@@ -35,12 +41,14 @@ export async function performHandshake(
     throw new RfbError('wrong password');
   }
   output.write(uint32(0));
-  // ClientInit says whether others may stay: each has a terminal of his own here.
+  // Ignore the shared flag in ClientInit, because each client has its own terminal.
   await reader.read(1);
   output.write(serverInit(greeting));
 }
 
-/** 3, 7 or 8. What else calls itself 3.x counts as 3.3 (RFC 6143, 7.1.1). */
+/**
+ * Returns the minor protocol version (3, 7 or 8). Any other 3.x version is treated as 3.3 (RFC 6143, 7.1.1).
+ */
 function minorVersion(line: string): number {
   const match = /^RFB 003\.(\d{3})\n$/.exec(line);
   if (!match) throw new RfbError(`${JSON.stringify(line)} is not a supported RFB version`);
@@ -66,8 +74,9 @@ function serverInit({ width, height, name }: Greeting): Buffer {
 }
 
 /**
- * DES of the challenge, keyed with the password, the bits of each of its bytes in reverse order (RFC 6143, 7.2.2).
- * OpenSSL 3 has no single DES any more; triple DES with three times the same key is the same.
+ * Encrypts the challenge with DES. The key is the password with the bits of each byte reversed (RFC 6143,
+ * 7.2.2). OpenSSL 3 does not provide single DES, so this uses triple DES with the same key three times, which
+ * is equivalent.
  */
 export function vncResponse(password: string, challenge: Buffer): Buffer {
   const key = Buffer.alloc(passwordLength);

@@ -1,4 +1,4 @@
-/** Pixel formats (RFC 6143, 7.4): how a colour becomes the bytes that a client has asked for. */
+/** Parses RFB pixel formats (RFC 6143, 7.4) and encodes colors in the format that a client has requested. */
 import { RfbError } from './rfb-error.ts';
 
 export interface PixelFormat {
@@ -13,10 +13,10 @@ export interface PixelFormat {
   readonly blueShift: number;
 }
 
-/** Bytes of a pixel format on the wire. */
+/** Size of an encoded pixel format in bytes. */
 export const pixelFormatLength = 16;
 
-/** What the server offers: 0x00RRGGBB, little-endian. */
+/** Native pixel format of the server, 0x00RRGGBB in little-endian order. */
 export const ownFormat: PixelFormat = {
   bitsPerPixel: 32,
   depth: 24,
@@ -29,7 +29,7 @@ export const ownFormat: PixelFormat = {
   blueShift: 0,
 };
 
-/** Throws RfbError for formats that are impossible or have a palette. */
+/** Parses a pixel format. Throws `RfbError` if the format is invalid or uses a color map. */
 export function readPixelFormat(bytes: Buffer): PixelFormat {
   const bitsPerPixel = bytes.readUInt8(0);
   if (bitsPerPixel !== 8 && bitsPerPixel !== 16 && bitsPerPixel !== 32) {
@@ -63,7 +63,10 @@ export function writePixelFormat(format: PixelFormat): Buffer {
   return bytes;
 }
 
-/** Where the three bytes of a ZRLE pixel stand in a pixel of four; undefined when all four are sent (RFC 6143, 7.7.6). */
+/**
+ * Returns the offset of the three ZRLE bytes within a 4-byte pixel, or undefined if the full pixel must be
+ * sent (RFC 6143, 7.7.6).
+ */
 function compactOffset(format: PixelFormat): number | undefined {
   if (format.bitsPerPixel !== 32 || format.depth > 24) return undefined;
   const all = pixelValue(format, 0xffffff) >>> 0;
@@ -81,15 +84,15 @@ function pixelValue(format: PixelFormat, colour: number): number {
   );
 }
 
-/** Turns colours (0xRRGGBB) into bytes. A text has few colours, so each is worked out once. */
+/** Converts 0xRRGGBB colors to bytes. Results are cached because text uses few colors. */
 export class PixelWriter {
-  /** Bytes of a pixel. */
+  /** Bytes per pixel. */
   readonly size: number;
   readonly #format: PixelFormat;
   readonly #offset: number;
   readonly #known = new Map<number, Buffer>();
 
-  /** `compact`: as ZRLE sends pixels. */
+  /** If `compact` is true, pixels are written in the compact form used by ZRLE. */
   constructor(format: PixelFormat, compact: boolean) {
     const offset = compact ? compactOffset(format) : undefined;
     this.#format = format;
@@ -103,7 +106,7 @@ export class PixelWriter {
     const { bitsPerPixel, bigEndian } = this.#format;
     const length = bitsPerPixel / 8;
     const whole = Buffer.alloc(length);
-    // Values of the client's choice may reach beyond the pixel.
+    // The client chooses the shifts and maximums, so the value may overflow the pixel size.
     const value = (pixelValue(this.#format, colour) >>> 0) % 2 ** bitsPerPixel;
     if (bigEndian) whole.writeUIntBE(value, 0, length);
     else whole.writeUIntLE(value, 0, length);

@@ -1,2 +1,2 @@
-/** The peer does not keep to the protocol, or asks for what this server does not speak. */
+/** Thrown when the peer violates the protocol or requests a feature that this server does not support. */
 export class RfbError extends Error {}

@@ -1,4 +1,4 @@
-/** A terminal, seen by a client of the protocol. */
+/** Tests a terminal screen end to end through an RFB client. */
 import { expect, test } from 'vitest';
 import { Font } from '../font.ts';
 import { TerminalScreen } from '../terminal-screen.ts';
@@ -6,7 +6,7 @@ import { RfbSession } from './rfb-session.ts';
 import { connection, TestClient } from './rfb-testbed.ts';
 
 const zrle = 16;
-/** Shapes enough to tell characters apart. */
+/** Minimal font with a distinct glyph for each character used in the tests. */
 const font = new Font(
   Buffer.from(
     ['A', 'b', 'c', '\ufffd']
@@ -35,7 +35,7 @@ function open(width = 200, height = 100) {
   return { screen, sizes, input, end, client: new TestClient(near) };
 }
 
-/** The whole picture as the client has it is what the server has. */
+/** Asserts that the framebuffers of the client and the server are identical. */
 function expectSamePicture(client: TestClient, screen: TerminalScreen): void {
   expect([client.width, client.height]).toEqual([screen.picture.width, screen.picture.height]);
   expect(Buffer.from(client.pixels.buffer).equals(Buffer.from(screen.picture.pixels.buffer))).toBe(true);

@@ -1,4 +1,4 @@
-/** One VNC client: what it does goes to the screen, what changes on the screen goes to it when it asks. */
+/** Serves one VNC client. Forwards the client's input to the screen and sends screen updates on request. */
 import type { Duplex } from 'node:stream';
 import type { Area, Framebuffer } from '../framebuffer.ts';
 import { ByteReader } from './byte-reader.ts';
@@ -7,30 +7,30 @@ import { cursorRectangle, desktopSizeRectangle, encoding, rawRectangle, ZrleEnco
 import { performHandshake } from './handshake.ts';
 import { ownFormat, type PixelFormat } from './pixel-format.ts';
 
-/** What the session shows and drives. */
+/** Screen that an RFB session displays and sends input to. */
 export interface Screen {
   readonly name: string;
-  /** Another one after a new size. */
+  /** Current framebuffer. It is replaced when the screen is resized. */
   readonly picture: Framebuffer;
-  /** Called when there may be something new to draw. */
+  /** Called when the screen may need to be redrawn. */
   onChange: () => void;
-  /** Called with the text that the user has marked. */
+  /** Called with the text that the user has selected. */
   onCopy: (text: string) => void;
   /** Called when the bell rings. */
   onBell: () => void;
-  /** Brings the picture up to date. */
+  /** Renders pending changes into the framebuffer. */
   draw(): void;
-  /** False for a size that is not possible. */
+  /** Resizes the screen. Returns false if the size is not supported. */
   resize(width: number, height: number): boolean;
   key(keysym: number, down: boolean): void;
   pointer(x: number, y: number, buttons: number): void;
   clipboard(text: string): void;
 }
 
-/** Milliseconds between two updates at least: more than a person sees only costs. */
+/** Minimum interval between updates in ms. Faster updates would use resources with no visible benefit. */
 const updateInterval = 20;
 
-/** A request that waits for something to change. */
+/** Update request that stays pending until the screen changes. */
 type Request = Area & { readonly incremental: boolean };
 
 export class RfbSession {
@@ -38,7 +38,7 @@ export class RfbSession {
   #encodings: ReadonlySet<number> = new Set();
   readonly #zrle = new ZrleEncoder();
   #request: Request | undefined;
-  /** Rectangles of pseudo-encodings, sent with the next update. */
+  /** Pseudo-encoding rectangles to send with the next update. */
   #announcements: Array<() => Buffer> = [];
   #sending = false;
   #lastUpdate = 0;
@@ -50,7 +50,10 @@ export class RfbSession {
     private readonly password: string,
   ) {}
 
-  /** Resolves never; rejects with EndOfStream when the client leaves, with RfbError when it breaks the protocol. */
+  /**
+   * Runs the session and never resolves. Rejects with `EndOfStream` when the client disconnects and with
+   * `RfbError` on a protocol violation.
+   */
   async run(): Promise<never> {
     const reader = new ByteReader(this.stream);
     const { name, picture } = this.screen;
@@ -93,7 +96,7 @@ export class RfbSession {
     }
   }
 
-  /** Requests that arrive faster than they are answered become one. */
+  /** Queues an update request. Requests that arrive faster than they can be served are merged. */
   #ask(request: Request): void {
     if (!request.incremental) {
       this.screen.picture.damage(request);
@@ -106,7 +109,7 @@ export class RfbSession {
   }
 
   #resize(width: number, height: number, screens: number): void {
-    // Statuses of the extension: 0 done, 2 beyond what is possible, 3 a layout that is not understood.
+    // ExtendedDesktopSize status codes are 0 (success), 2 (out of resources) and 3 (invalid screen layout).
     const status = screens !== 1 ? 3 : this.screen.resize(width, height) ? 0 : 2;
     this.#announcements.push(() => desktopSizeRectangle(this.screen.picture, 1, status));
     this.#schedule();
@@ -117,7 +120,7 @@ export class RfbSession {
     const wait = Math.max(0, this.#lastUpdate + updateInterval - Date.now());
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
-      // A stream that fails here ends the reading side as well.
+      // Destroy the stream if the update fails, which also ends the read loop.
       void this.#update().catch(() => this.stream.destroy());
     }, wait);
   }
@@ -146,14 +149,16 @@ export class RfbSession {
       : rawRectangle(picture, area, this.#format);
   }
 
-  /** Resolves when a slow client has taken it, so that nothing piles up. */
+  /** Resolves once the data has been flushed, so that a slow client applies backpressure. */
   #send(bytes: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
       this.stream.write(bytes, (error) => (error ? reject(error) : resolve()));
     });
   }
 
-  /** Latin-1 is all that the message can carry. */
+  /**
+   * Sends clipboard text to the client. The message supports only Latin-1, so other characters become `?`.
+   */
   #sendCutText(text: string): void {
     const bytes = Buffer.from(text.replace(/[^\0-\xff]/gu, '?'), 'latin1');
     const head = Buffer.alloc(8);

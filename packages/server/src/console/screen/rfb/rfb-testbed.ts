@@ -1,10 +1,10 @@
-/** A VNC client for tests: it keeps the picture that it is sent, as RFC 6143 has it. */
+/** A VNC client for tests. It decodes updates into its own framebuffer according to RFC 6143. */
 import { Duplex } from 'node:stream';
 import { constants, createInflate, type Inflate } from 'node:zlib';
 import { ByteReader } from './byte-reader.ts';
 import { vncResponse } from './handshake.ts';
 
-/** Two ends of a connection. */
+/** Returns the two ends of an in-memory connection. */
 export function connection(): [Duplex, Duplex] {
   const make = (other: () => Duplex): Duplex =>
     new Duplex({
@@ -31,7 +31,7 @@ export interface Update {
   readonly height: number;
 }
 
-/** Pixels are read as the server offers them: 32 bits, little-endian, 0x00RRGGBB. */
+/** Test client that decodes pixels in the server's native format (32-bit little-endian 0x00RRGGBB). */
 export class TestClient {
   readonly reader: ByteReader;
   width = 0;
@@ -43,7 +43,10 @@ export class TestClient {
     this.reader = new ByteReader(stream);
   }
 
-  /** Resolves with the title; rejects with the server's reason when the password is wrong. */
+  /**
+   * Performs the handshake and returns the window title. Rejects with the server's reason if the password is
+   * wrong.
+   */
   async logIn(password: string, version = 'RFB 003.008\n'): Promise<string> {
     const { reader, stream } = this;
     await reader.read(12);
@@ -81,7 +84,7 @@ export class TestClient {
     this.stream.write(bytes);
   }
 
-  /** The rectangles of the next update, which are in the picture then. */
+  /** Reads the next update, applies it to the framebuffer and returns its rectangles. */
   async update(): Promise<Update[]> {
     const head = await this.reader.read(4);
     if (head[0] !== 0) throw new Error(`message ${head[0]} is no update`);

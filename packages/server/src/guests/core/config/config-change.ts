@@ -1,6 +1,7 @@
 /**
- * What a call changes in a guest's configuration: which keys are set, removed or reverted, and what waits for the next
- * start. The same for every kind of guest; `ConfigKind` says what its keys mean.
+ * Applies an API request to a guest config: sets, deletes and reverts keys, and tracks changes that are
+ * pending until the next start. The logic is shared by all guest types. `ConfigKind` supplies the
+ * type-specific meaning of the keys.
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { PendingRows } from '@ryokan/api/methods/guests/pending-rows.ts';
@@ -16,29 +17,29 @@ import type { ConfigProperties, GuestConfigFile, PendingSection } from './config
 import { configValueText } from './config-values.ts';
 
 export interface ConfigChange {
-  /** New values as text. */
+  /** New values, as strings. */
   readonly set: ConfigProperties;
   readonly delete: readonly string[];
   readonly revert: readonly string[];
-  /** With `delete`: remove volumes too. */
+  /** Also remove the volumes of the keys listed in `delete`. */
   readonly force: boolean;
 }
 
-/** What the keys of one kind of guest mean. */
+/** Describes the config keys of one guest type. */
 export interface ConfigKind {
-  /** Every key that a call can set. */
+  /** Schemas of all keys that a request can set. */
   readonly fields: Readonly<Record<string, TSchema>>;
-  /** Keys that hold at once, also while the guest runs. */
+  /** Keys that take effect immediately, even while the guest is running. */
   readonly immediate: ReadonlySet<string>;
   readonly unusedKeys: readonly string[];
   isVolumeKey(key: string): boolean;
-  /** The volume of a key that is kept as unusedN when nothing uses it any more. */
+  /** Returns the key's volume if it should be kept as `unusedN` once it is detached. */
   volumeOf(key: string, text: string): string | undefined;
-  /** Any volume that is the guest's own. */
+  /** Returns the key's volume if the guest owns it, including volumes that are never kept as `unusedN`. */
   ownVolumeOf(key: string, text: string): string | undefined;
 }
 
-/** Collects the change from a call's parameters. */
+/** Builds and validates a `ConfigChange` from request parameters. */
 export function readChange(
   kind: Pick<ConfigKind, 'fields'>,
   params: Readonly<Record<string, unknown>>,
@@ -71,8 +72,8 @@ export function readChange(
 }
 
 /**
- * Values that mean nothing without another one, such as a gateway without an address. Stored documents may have them:
- * they are refused only where somebody writes them.
+ * Throws if a property is set without another property that it requires, such as a gateway without an
+ * address. Only new values are checked, because stored configs may already contain such values.
  */
 function demandCompanions(schema: TSchema | undefined, key: string, text: string): void {
   const fields = schema && propertyStringFields(schema);
@@ -88,14 +89,17 @@ function demandCompanions(schema: TSchema | undefined, key: string, text: string
   }
 }
 
-/** Every set of properties in a document: those of now, those that wait, those of its snapshots. */
+/** Returns all property sets of a config: current, pending and one per snapshot. */
 export function allProperties(file: GuestConfigFile): ConfigProperties[] {
   return [file.properties, file.pending.properties, ...Object.values(file.snapshots)];
 }
 
-/** What a change does to the documents of one kind of guest. */
+/** Returns the functions that edit and inspect configs of one guest type. */
 export function configChanges(kind: ConfigKind) {
-  /** Puts the change into the document: at once, or for a running guest into [PENDING]. Volumes are not touched here. */
+  /**
+   * Merges a change into the config. For a running guest, keys that cannot take effect immediately go into
+   * [PENDING]. Does not modify any volume.
+   */
   function mergeChange(file: GuestConfigFile, change: ConfigChange, running: boolean): GuestConfigFile {
     const properties: Record<string, string> = { ...file.properties };
     const pending: Record<string, string> = { ...file.pending.properties };
@@ -114,7 +118,7 @@ export function configChanges(kind: ConfigKind) {
       if (!running || kind.immediate.has(key) || key.startsWith('unused')) assign(properties, key, value);
       else if (properties[key] !== value) pending[key] = value;
     }
-    // A new disk that waited for the next start and is not wanted any more: its volume is there already.
+    // If a pending new disk is dropped, its volume has already been allocated, so keep it as `unusedN`.
     for (const [key, value] of Object.entries(file.pending.properties)) {
       if (pending[key] === value || !kind.isVolumeKey(key)) continue;
       const volid = kind.volumeOf(key, value);
@@ -123,7 +127,10 @@ export function configChanges(kind: ConfigKind) {
     return { ...file, properties, pending: { properties: pending, delete: removed } };
   }
 
-  /** A document with its pending changes carried out: what a start does first. `only`: that key's, while it runs. */
+  /**
+   * Returns the config with its pending changes applied, which is the first step of a guest start. Pass
+   * `only` to apply a single key while the guest is running.
+   */
   function applyPending(file: GuestConfigFile, only?: string): GuestConfigFile {
     const properties: Record<string, string> = { ...file.properties };
     const pending = { properties: { ...file.pending.properties }, delete: { ...file.pending.delete } };
@@ -139,7 +146,10 @@ export function configChanges(kind: ConfigKind) {
     return { ...file, properties, pending };
   }
 
-  /** Sets a key. A disk that another one replaces stays as unusedN; one that comes into use is unused no more. */
+  /**
+   * Sets a key. A replaced disk is kept as `unusedN`. If the new disk was listed as `unusedN`, that entry is
+   * removed.
+   */
   function assign(properties: Record<string, string>, key: string, value: string): void {
     const before = properties[key];
     properties[key] = value;
@@ -152,7 +162,7 @@ export function configChanges(kind: ConfigKind) {
     if (before !== undefined && kind.volumeOf(key, before) !== volid) keepUnused(properties, key, before);
   }
 
-  /** Removes a key. Its disk stays as unusedN, unless its volume is to go too. */
+  /** Removes a key. Its disk is kept as `unusedN` unless `force` is set. */
   function detach(properties: Record<string, string>, key: string, force: boolean): void {
     const before = properties[key];
     delete properties[key];
@@ -180,17 +190,20 @@ export function configChanges(kind: ConfigKind) {
       ([key, text]) => kind.isVolumeKey(key) && kind.ownVolumeOf(key, text) === volid,
     );
 
-  /** Does anything in the document name this volume? */
+  /** Returns whether any section of the config references the volume. */
   function namesAnywhere(file: GuestConfigFile, volid: string): boolean {
     return allProperties(file).some((properties) => namedIn(properties, volid));
   }
 
-  /** Does a snapshot name this volume? */
+  /** Returns whether a snapshot references the volume. */
   function inSnapshot(file: GuestConfigFile, volid: string): boolean {
     return Object.values(file.snapshots).some((properties) => namedIn(properties, volid));
   }
 
-  /** Volumes that `before` names and `after` no longer does: they go when the change was a forced removal. */
+  /**
+   * Returns the volumes that `before` references and `after` does not. A forced removal deletes these
+   * volumes.
+   */
   function droppedVolumes(before: ConfigProperties, after: ConfigProperties): string[] {
     const volumes = (properties: ConfigProperties) =>
       new Set(
@@ -206,14 +219,14 @@ export function configChanges(kind: ConfigKind) {
   return { mergeChange, applyPending, namesAnywhere, inSnapshot, droppedVolumes };
 }
 
-/** A value as callers see it: nobody reads the password of cloud-init back. */
+/** Returns a config value as the API shows it, with the cloud-init password masked. */
 export function shownValue(key: string, text: string): string {
   return key === 'cipassword' ? '**********' : text;
 }
 
 /**
- * One row of the `pending` view for each key, and the digest of what they are made of, so that a form can send it back.
- * `reasons`: why changes of the running guest wait, where that is known.
+ * Returns the rows of the `pending` view: one per key, plus the config digest so that a form can send it
+ * back. `reasons` explains, where known, why a change could not be applied to the running guest.
  */
 export function pendingRows(
   { file, digest }: { readonly file: GuestConfigFile; readonly digest: string },
@@ -234,7 +247,7 @@ export function pendingRows(
   return [...rows, { key: 'digest', value: digest }];
 }
 
-/** Values with pending changes applied, the view that editors show. */
+/** Returns the properties with pending changes applied, as shown in edit forms. */
 export function withPending(properties: ConfigProperties, pending: PendingSection): ConfigProperties {
   const merged: Record<string, string> = { ...properties, ...pending.properties };
   for (const key of Object.keys(pending.delete)) delete merged[key];

@@ -132,7 +132,7 @@ it('configDigest is the SHA-1 of the text', () => {
   expect(configDigest('cores: 2\n')).toBe('53c98c066cdc5ebe7a5b770edca1a3a6ad673583');
 });
 
-/** A small seeded generator (mulberry32): a failure shows up again at the next run. */
+/** Returns a small seeded random number generator (mulberry32), so that failures are reproducible. */
 function generator(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {

@@ -1,40 +1,46 @@
 /**
- * The text of a guest's configuration document, `nodes/<node>/qemu-server/<vmid>.conf` or `lxc/<vmid>.conf`:
+ * Parses and serializes a guest's config file, `nodes/<node>/qemu-server/<vmid>.conf` or `lxc/<vmid>.conf`:
  *
  *     #first line of the notes, URL-encoded
  *     cores: 2
  *     net0: virtio=BC:24:11:00:00:01,bridge=vmbr0
+ *
  *     [PENDING]
  *     cores: 4
  *     delete: net0,!unused1
+ *
  *     [special:cloudinit]
  *     …
+ *
  *     [snapshot-name]
  *     #its description
  *     cores: 1
  *
- * Containers call the second section `[pve:pending]` and have a line `lxc.environment.runtime: NAME=value` for each variable
- * of the key `env`. Their other raw lines, `lxc.<key>: <value>`, stand together under the key `lxc`, in their order.
- * Values stay text here; what they mean is the business of the guest type. Keys unknown to Ryokan survive.
+ * In container configs, the pending section is called `[pve:pending]`, and each variable of the `env` key is
+ * stored as a line `lxc.environment.runtime: NAME=value`. All other raw `lxc.<key>: <value>` lines are
+ * collected in order under the `lxc` key.
+ *
+ * This module keeps values as strings and leaves their interpretation to the guest type. Unknown keys are
+ * preserved.
  */
 
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
-/** Values by key. The notes are the key `description`, the raw lines for LXC the key `lxc`. */
+/** Config values by key. Notes are stored under `description` and raw LXC lines under `lxc`. */
 export type ConfigProperties = Readonly<Record<string, string>>;
 
 export interface PendingSection {
   readonly properties: ConfigProperties;
-  /** Keys to remove at the next start. `force`: remove the volume behind the key as well. */
+  /** Keys to remove at the next start. With `force`, the key's volume is removed as well. */
   readonly delete: Readonly<Record<string, { readonly force: boolean }>>;
 }
 
 export interface GuestConfigFile {
   readonly properties: ConfigProperties;
   readonly pending: PendingSection;
-  /** By name of the snapshot. */
+  /** Snapshot sections, by snapshot name. */
   readonly snapshots: Readonly<Record<string, ConfigProperties>>;
   /** Sections `[special:name]`, by name. */
   readonly special: Readonly<Record<string, ConfigProperties>>;
@@ -42,36 +48,39 @@ export interface GuestConfigFile {
 
 export const emptyPending: PendingSection = { properties: {}, delete: {} };
 
-/** A document with these properties and nothing else. */
+/** Returns a config that contains only these properties. */
 export function newConfigFile(properties: ConfigProperties): GuestConfigFile {
   return { properties, pending: emptyPending, snapshots: {}, special: {} };
 }
 
-/** SHA-1 of the text in hex: the `digest` by which clients make sure that nobody changed it in between. */
+/** Returns the hex SHA-1 of the text. Clients send it back as `digest` to detect concurrent modifications. */
 export function configDigest(text: string): string {
   return createHash('sha1').update(text).digest('hex');
 }
 
 const keyPattern = /^[a-z][a-z0-9_-]*$/i;
-/** One variable of the key `env`. */
+/** Matches a line that holds one variable of the `env` key. */
 const environmentPattern = /^lxc\.environment\.runtime\s*[:=]\s*(.*)$/i;
-/** A line that goes to LXC as it is; several may have the same key, and their order counts. */
+/**
+ * Matches a raw line that is passed to LXC unchanged. Keys may repeat, and the order of the lines is
+ * significant.
+ */
 const rawPattern = /^lxc\.[a-z0-9_.-]+\s*[:=]\s*(.*)$/i;
 const snapshotPattern = /^[a-z][a-z0-9_-]+$/i;
 
-/** An object without inherited names, so that a key called `constructor` is a key like any other. */
+/** Creates an object without a prototype, so that a key such as `constructor` needs no special handling. */
 const record = <T>(): Record<string, T> => Object.create(null) as Record<string, T>;
 
-/** A line that cannot be read. */
+/** A config line that could not be parsed. */
 export interface ConfigProblem {
-  /** From 1. */
+  /** 1-based line number. */
   readonly line: number;
   readonly problem: Text;
 }
 
 /**
- * Parses a document. `path` is for the error only: RyokanError 'failed' that names path and line. A damaged document
- * must not be guessed at, since the next write would make the guess permanent.
+ * Parses a config. Throws RyokanError 'failed' with the path and line number if the config is damaged. `path`
+ * is used only for that error. Parsing is strict because the next write would make any guess permanent.
  */
 export function parseConfigFile(text: string, path: string): GuestConfigFile {
   const { file, problems } = salvageConfigFile(text);
@@ -81,8 +90,8 @@ export function parseConfigFile(text: string, path: string): GuestConfigFile {
 }
 
 /**
- * As much of a document as can be read, and the lines that cannot: to stop or remove a guest whose document is damaged,
- * and to show what is left of it. Never to be written back unasked.
+ * Parses as much of a config as possible and reports the invalid lines. Used to stop, remove or display a
+ * guest whose config is damaged. The result must never be written back unless the user asks for it.
  */
 export function salvageConfigFile(text: string): { file: GuestConfigFile; problems: ConfigProblem[] } {
   const main = record<string>();
@@ -92,7 +101,7 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
   const problems: ConfigProblem[] = [];
   let section = main;
   const seen = new Set<string>();
-  // Editors of Windows put a byte order mark in front.
+  // Windows editors prepend a byte order mark.
   for (const [index, raw] of text
     .replace(/^\ufeff/, '')
     .split('\n')
@@ -107,7 +116,7 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
     const header = /^\[(.*)\]$/.exec(line)?.[1];
     if (header !== undefined) {
       if (seen.has(header)) fail(msg('config.duplicateSection')`duplicate section [${header}]`);
-      // Its lines belong to nothing else then.
+      // Discard the lines of a duplicate section so that they do not end up in another section.
       section = seen.has(header) ? record<string>() : openSection(header, pending, snapshots, special, fail);
       seen.add(header);
       continue;
@@ -157,7 +166,10 @@ function damaged(path: string, { line, problem }: ConfigProblem): RyokanError {
   );
 }
 
-/** The document of a guest is read and replaced as text; any other is the caller's own. */
+/**
+ * Returns a repair hint for the error message. Only guest configs can be read and replaced as text through
+ * the API, so other paths get a generic hint.
+ */
 function remedy(path: string): Text {
   const match = /^(nodes\/[^/]+\/)(qemu|lxc)(?:-server)?(\/\d+)\.conf$/.exec(path);
   if (!match) return msg('config.correctLine')`Correct the line`;
@@ -173,7 +185,9 @@ function addNote(section: Record<string, string>, line: string): void {
   section.description = section.description === undefined ? line : `${section.description}\n${line}`;
 }
 
-/** A `%` that begins no character in UTF-8 was typed by a person, not made by an encoder: it stands for itself. */
+/**
+ * Decodes a URL-encoded note. A `%` sequence that is not valid UTF-8 was typed by hand and is kept literally.
+ */
 function decodeNote(text: string): string {
   return text.replace(/(?:%[0-9a-fA-F]{2})+/g, (encoded) => {
     try {
@@ -184,7 +198,7 @@ function decodeNote(text: string): string {
   });
 }
 
-/** `net0,!unused1`: keys, with `!` for those whose volume goes too. */
+/** Parses a key list such as `net0,!unused1`. A `!` prefix means that the key's volume is removed too. */
 function parseDelete(text: string): Record<string, { force: boolean }> {
   const result = record<{ force: boolean }>();
   for (const part of text.split(/[,;\s]+/).filter(Boolean)) {
@@ -195,8 +209,9 @@ function parseDelete(text: string): Record<string, { force: boolean }> {
 }
 
 /**
- * Writes a document: notes first, then keys in alphabetical order; pending changes, [special:…], snapshots. Throws
- * RyokanError 'parameter' for what the format cannot hold (a line break in a value, an odd key).
+ * Serializes a config in this order: notes, keys sorted alphabetically, pending changes, [special:…]
+ * sections, snapshots. Throws RyokanError 'parameter' for content that the format cannot represent, such as a
+ * line break in a value or an invalid key.
  */
 export function serializeConfigFile(file: GuestConfigFile, type: 'qemu' | 'lxc' = 'qemu'): string {
   const sections = [writeProperties(file.properties)];
@@ -259,16 +274,19 @@ function writeProperties(properties: ConfigProperties): string {
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** Documents of earlier versions have all variables in a line `env`, separated by this. */
+/** Separator in the legacy format, which stores all variables in a single `env` line. */
 const writtenNul = '\\0';
 
 const decodeValue = (key: string, text: string): string =>
   key === 'env' ? text.replaceAll(writtenNul, '\0') : text;
 
-/** Encodes what would break a line or not survive an 8-bit tool: controls, `%`, `:` and everything beyond ASCII. */
+/**
+ * URL-encodes control characters, `%`, `:` and non-ASCII characters, which would break the line format or be
+ * mangled by 8-bit tools.
+ */
 function encodeNote(text: string): string {
   return text
-    .replace(/\p{Cs}/gu, '\ufffd') // half of a surrogate pair is no character; encodeURIComponent throws on it
+    .replace(/\p{Cs}/gu, '\ufffd') // encodeURIComponent throws on a lone surrogate.
     .replace(/[^\x20-\x7e]|[%:]/gu, encodeURIComponent)
     .replace(/(?<! ) +$/, (blanks: string) => '%20'.repeat(blanks.length));
 }

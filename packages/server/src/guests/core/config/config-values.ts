@@ -1,4 +1,4 @@
-/** From the text values of a configuration document to typed ones and back, for every kind of guest. */
+/** Converts between the string values of a guest config and typed values, for all guest types. */
 
 import { checkValue } from '@ryokan/api/check-value.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -8,15 +8,16 @@ import type { ConfigProperties } from './config-file.ts';
 
 export interface ConfigReading<C> {
   readonly config: C;
-  /** Values that do not fit their schema, by key: what is wrong with them. They are left out of `config`. */
+  /** Validation errors by key. Invalid values are omitted from `config`. */
   readonly invalid: Readonly<Record<string, string>>;
-  /** Keys that Ryokan does not know, such as those of a newer version. */
+  /** Keys unknown to Ryokan, such as those written by a newer version. */
   readonly unknown: readonly string[];
 }
 
 /**
- * Reads text values. One bad value must not hide the others: it is reported and left out, and the start of the guest
- * decides (see requireValid). `C` is the type that the schemas describe.
+ * Converts string values to the type `C` that the schemas describe. An invalid value is reported and omitted
+ * so that the other values remain readable. It becomes an error when the guest is started (see
+ * `requireValid`).
  */
 export function readValues<C>(
   schemas: Readonly<Record<string, TSchema>>,
@@ -38,14 +39,17 @@ export function readValues<C>(
   return { config: config as C, invalid, unknown };
 }
 
-/** The typed configuration; a bad value is RyokanError 'parameter' with all of them. `guest`: `VM 100`. */
+/**
+ * Returns the typed config, or throws RyokanError 'parameter' listing all invalid values. `guest` is a label
+ * such as `VM 100`.
+ */
 export function requireValid<C>(reading: ConfigReading<C>, vmid: number, guest: string): C {
   const wrong = wrongText(reading, guest);
   if (wrong === undefined) return reading.config;
   throw new RyokanError('parameter', wrong, { context: { vmid } });
 }
 
-/** What is wrong with the values of a configuration, key by key; undefined when nothing is. */
+/** Returns a message that lists the invalid values by key, or undefined if there are none. */
 export function wrongText(
   { invalid }: Pick<ConfigReading<unknown>, 'invalid'>,
   guest: string,
@@ -55,7 +59,7 @@ export function wrongText(
   return msg('guest.invalidValues')`The configuration of ${guest} has invalid values: ${problems.join('; ')}`;
 }
 
-/** A typed value as it stands in a document. */
+/** Formats a typed value for the config file. */
 export function configValueText(value: string | number | boolean): string {
   return value === true ? '1' : value === false ? '0' : String(value);
 }

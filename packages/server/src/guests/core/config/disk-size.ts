@@ -1,6 +1,6 @@
-/** Sizes of volumes as configurations write them: `32G`. */
+/** Parses and formats volume sizes in the config format, such as `32G`. */
 
-/** Bytes as the configuration writes a size: the largest unit that divides it evenly. */
+/** Formats a byte count using the largest unit that divides it evenly. */
 export function formatSize(bytes: number): string {
   for (const [unit, factor] of [
     ['T', 1024 ** 4],
@@ -13,7 +13,10 @@ export function formatSize(bytes: number): string {
   return String(bytes);
 }
 
-/** `32G`, `512M`, `10` (bytes) in bytes; undefined when it is not a size. */
+/**
+ * Converts a size such as `32G`, `512M` or `10` (no unit means bytes) to bytes. Returns undefined for invalid
+ * input.
+ */
 export function parseSize(text: string): number | undefined {
   const match = /^(\d+(?:\.\d+)?)([KMGT]?)$/.exec(text);
   if (!match) return undefined;

@@ -1,18 +1,18 @@
-/** What became of a change of a running guest, the same for all kinds of guests. */
+/** Result of applying a config change to a running guest, for all guest types. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
 
-/** Why a change does not hold yet. */
+/** Describes why a change is still pending. */
 export interface Waiting {
   readonly reason: AnyText;
-  /** The value that holds now, where a part of the way was possible (memory, CPUs). */
+  /** Value now in effect, if the change was partly applied (memory, CPUs). */
   readonly reached?: string;
-  /** It was tried and did not work, which the caller has to hear of. */
+  /** Set if hotplug was attempted and failed, which must be reported to the caller. */
   readonly failed?: true;
 }
 
-/** The change holds now, or it waits for the next start. */
+/** Either the change took effect, or it is pending until the next start. */
 export type Outcome = 'done' | Waiting;
 
 export const waits = (reason: AnyText, reached?: string): Waiting =>
@@ -23,7 +23,10 @@ export const failed = (error: unknown, reached?: string): Waiting => ({
   failed: true,
 });
 
-/** Does `step`; when it fails, does `back` and throws the step's error, with that of `back` where that failed too. */
+/**
+ * Runs `step`. If it fails, runs `rollBack` and rethrows the error. If `rollBack` fails too, the thrown error
+ * describes both failures.
+ */
 export async function orBack<T>(step: () => Promise<T>, back: () => Promise<unknown>): Promise<T> {
   try {
     return await step();
@@ -43,22 +46,22 @@ export async function orBack<T>(step: () => Promise<T>, back: () => Promise<unkn
   }
 }
 
-/** Why keys wait although they were tried: a text for each. */
+/** Error messages of failed hotplug attempts, by config key. */
 export type Problems = Readonly<Record<string, AnyText>>;
 
-/** Messages that are sentences of their own end with a period already. */
+/** Strips the trailing period, so that a message can be embedded in another sentence. */
 const withoutPeriod = (text: AnyText): AnyText => {
   const english = String(text).replace(/\.$/, '');
   return text instanceof Text ? new Text(text.id, english, text.values) : english;
 };
 
-/** A problem as the caller reads it. The beginning is what clients of Proxmox VE look for. */
+/** Formats a hotplug error for the API caller. Proxmox VE clients match on the prefix. */
 export const hotplugProblem = (problem: AnyText): Text =>
   msg(
     'guest.hotplugProblem',
   )`hotplug problem - ${withoutPeriod(problem)}. The change is saved and applies after a restart of the guest`;
 
-/** Those that failed; what simply waits is no problem. */
+/** Returns the errors of the failed hotplug attempts. Changes that are merely pending are omitted. */
 export const problemsOf = (waiting: Readonly<Record<string, Waiting>>): Problems =>
   Object.fromEntries(
     Object.entries(waiting)
@@ -66,7 +69,7 @@ export const problemsOf = (waiting: Readonly<Record<string, Waiting>>): Problems
       .map(([key, { reason }]) => [key, reason]),
   );
 
-/** In a task, which goes on all the same. */
+/** Logs hotplug errors as task warnings, without failing the task. */
 export function warnOf(problems: Problems, task: { readonly warn: (line: AnyText) => void }): void {
   for (const [key, problem] of Object.entries(problems))
     task.warn(msg('guest.ofOption')`${key}: ${hotplugProblem(problem)}`);

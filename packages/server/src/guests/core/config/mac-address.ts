@@ -1,13 +1,13 @@
-/** MAC addresses of new network devices. */
+/** Generates MAC addresses for new network devices. */
 import { randomBytes } from 'node:crypto';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 
-/** Registered to Proxmox Server Solutions, and the public API's default for the option `mac_prefix`. */
+/** OUI registered to Proxmox Server Solutions, and the public API's default for the `mac_prefix` option. */
 const defaultPrefix = 'BC:24:11';
 const octets = 6;
 
-/** An address with the datacenter's prefix that no guest of the cluster has. */
+/** Returns a random address with the datacenter's prefix that no guest in the cluster uses. */
 export function freshMac(store: ConfigStore): string {
   const prefix = (datacenterOption(store, 'mac_prefix') ?? defaultPrefix)
     .toUpperCase()
@@ -16,7 +16,8 @@ export function freshMac(store: ConfigStore): string {
   for (;;) {
     const tail = [...randomBytes(octets - prefix.length)].map((byte) => byte.toString(16).padStart(2, '0'));
     const address = [...prefix, ...tail].join(':').toUpperCase();
-    // With 24 random bits, two of 5,000 network devices would be alike in every second cluster.
+    // Check for duplicates, because with only 24 random bits, a cluster with 5,000 network devices has a 50%
+    // chance of a collision.
     const taken = new RegExp(address, 'i');
     if (!store.list('nodes/').some((doc) => taken.test(doc.text))) return address;
   }

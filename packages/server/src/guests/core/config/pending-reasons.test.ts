@@ -30,7 +30,7 @@ it('tells why what waits now waits, until it is tried again or goes', async () =
   await noteWaiting(path, file, ['net0', 'mp0', 'memory'], outcomes);
   expect(problemsOf(outcomes)).toEqual({ net0: 'no bridge', mp0: 'busy' });
   expect(waitingReasons(path, file)).toEqual({ net0: 'no bridge', mp0: 'busy' });
-  // Another value than the one that was tried, and a key that does not wait any more.
+  // No reason applies here: `net0` has a different pending value, and `mp0` is no longer pending.
   expect(waitingReasons(path, waitingFor({ net0: 'c' }))).toEqual({});
   await noteWaiting(path, waitingFor({ net0: 'b' }), ['mp0'], {});
   expect(waitingReasons(path, file)).toEqual({ net0: 'no bridge' });

@@ -1,6 +1,7 @@
 /**
- * Why pending changes of a running guest wait, for those who look at them later. A file beside the guest's pid file, which
- * goes when the guest ends: nothing waits then. A reason that is lost (a full disk, a crash) is an explanation less.
+ * Records why changes to a running guest are still pending, so that the reason can be shown later. The
+ * reasons are stored in a file next to the guest's PID file. It is deleted when the guest stops, because
+ * nothing is pending then. Losing a reason (full disk, crash) only loses the explanation.
  */
 import { rmSync } from 'node:fs';
 import { type AnyText, textOfWire, type WireText } from '@ryokan/api/text.ts';
@@ -9,21 +10,24 @@ import type { GuestConfigFile } from './config-file.ts';
 import type { Waiting } from './hotplug-result.ts';
 
 interface Note {
-  /** The value that waits; null: the key's removal. */
+  /** The pending value, or null if the key is pending deletion. */
   readonly change: string | null;
   readonly reason: AnyText;
 }
 
-/** As it is in the file. */
+/** Serialized form of a `Note`. */
 interface StoredNote {
   readonly change: string | null;
   readonly reason: string | WireText;
 }
 
-/** Reasons by key. */
+/** Reasons by config key. */
 export type WaitingReasons = Readonly<Record<string, AnyText>>;
 
-/** Notes what became of the `tried` keys: those that hold now, or wait without a reason, have none any more. */
+/**
+ * Records the outcome of applying the `tried` keys. Clears the stored reason for each key that was applied or
+ * that is pending without a reason.
+ */
 export async function noteWaiting(
   path: string,
   file: GuestConfigFile,
@@ -34,13 +38,16 @@ export async function noteWaiting(
   const notes = new Map(Object.entries(before).filter(([key]) => !tried.includes(key)));
   for (const [key, { reason }] of Object.entries(waiting))
     if (reason !== '') notes.set(key, { change: changeOf(file, key), reason });
-  // The change itself has been told of already.
+  // Ignore write errors, because the outcome of the change has already been reported.
   if (notes.size > 0)
     await writeFileAtomic(path, JSON.stringify(Object.fromEntries(notes))).catch(() => undefined);
   else rmSync(path, { force: true });
 }
 
-/** Reasons for what waits in `file`; one for another value than that which waits now does not count. */
+/**
+ * Returns the reasons for the pending changes in `file`. Ignores a reason that was recorded for a different
+ * pending value.
+ */
 export function waitingReasons(path: string, file: GuestConfigFile): WaitingReasons {
   const notes = Object.entries(readNotes(path)).filter(
     ([key, note]) =>

@@ -1,17 +1,18 @@
 /**
- * Compares the values of a property string by what they mean. Configurations come from many hands: one writes a MAC
- * address in small letters, another spells out `firewall=0`; neither is a change that a running guest may notice.
+ * Compares property strings by meaning rather than by text. Different clients may write a MAC address in
+ * lowercase or spell out a default such as `firewall=0`, and neither should count as a change to a running
+ * guest.
  */
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** Formats in which letters are hexadecimal digits. */
+/** Formats whose letters are hexadecimal digits and therefore case-insensitive. */
 const hexadecimal: ReadonlySet<string> = new Set(['mac-addr', 'ipv6', 'pve-ipv6-config']);
 
 /**
- * Names of the fields in which two parsed property strings differ. `absent`: what a field means that is not there, where
- * its schema does not say so; a flag that is not there is off.
+ * Returns the names of the fields that differ between two parsed property strings. `absent` supplies defaults
+ * for unset fields whose schema has none. An unset boolean counts as false.
  */
 export function differingFields(fields: TObject, one: Values, other: Values, absent: Values = {}): string[] {
   const meaning = (values: Values, name: string) =>

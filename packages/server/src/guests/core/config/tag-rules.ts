@@ -1,4 +1,7 @@
-/** Which tags a caller may give to guests and take from them, by the options user-tag-access and registered-tags. */
+/**
+ * Decides which tags a caller may add to or remove from guests, based on the `user-tag-access` and
+ * `registered-tags` options.
+ */
 
 import { tagAccessFields } from '@ryokan/api/schema/cluster-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -9,9 +12,9 @@ import { parseGuestPath } from '../guest-store.ts';
 import { parseConfigFile } from './config-file.ts';
 
 export interface TagRules {
-  /** For administrators of the datacenter only. */
+  /** Tags that only datacenter administrators may add or remove. */
   readonly registered: ReadonlySet<string>;
-  /** What all others may choose from; undefined: anything. */
+  /** Tags that all other users may add or remove. Undefined means any tag. */
   readonly allowed: ReadonlySet<string> | undefined;
 }
 
@@ -25,7 +28,7 @@ export function tagRules(store: ConfigStore): TagRules {
   return { registered, allowed: new Set(mode === 'list' ? listed : [...listed, ...tagsInUse(store)]) };
 }
 
-/** Tags that the caller has to leave as they are, among those that a change sets or removes. */
+/** Returns the added or removed tags that the caller is not allowed to change. */
 export function forbiddenTags(
   { registered, allowed }: TagRules,
   before: string | undefined,
@@ -36,7 +39,10 @@ export function forbiddenTags(
   return touched.filter((tag) => registered.has(tag) || (allowed !== undefined && !allowed.has(tag)));
 }
 
-/** Tags for a caller to choose from: those of the lists and those that guests have. */
+/**
+ * Returns the tags to suggest to a caller: the registered tags plus the allowed tags, or plus all tags in use
+ * if any tag is allowed.
+ */
 export function knownTags(store: ConfigStore): string[] {
   const { registered, allowed } = tagRules(store);
   return [...new Set([...registered, ...(allowed ?? tagsInUse(store))])].sort();
@@ -48,7 +54,7 @@ function tagsInUse(store: ConfigStore): string[] {
     try {
       return splitTags(parseConfigFile(text, path).properties.tags);
     } catch {
-      // A damaged document has no tags that could be read.
+      // Skip a config that cannot be parsed.
       return [];
     }
   });

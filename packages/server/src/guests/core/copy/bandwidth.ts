@@ -1,26 +1,29 @@
 /**
- * How fast volumes may be copied. Limits stand in storage.cfg (`bwlimit clone=51200,default=102400`) and, for storages
- * without one, in datacenter.cfg; a call may ask for another, in KiB/s like these.
+ * Bandwidth limits for volume copies. Limits are set per storage in storage.cfg
+ * (`bwlimit clone=51200,default=102400`), with datacenter.cfg as the fallback. A request can specify its own
+ * limit. All configured values are in KiB/s.
  */
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../guest-services.ts';
 
 export type CopyOperation = 'clone' | 'move' | 'restore' | 'migration';
 
-/** The limit of one task for copies between these storages: bytes a second; undefined for none. */
+/**
+ * Returns a task's limit in bytes per second for copies between these storages, or undefined if unlimited.
+ */
 export type LimitFor = (storages: readonly string[]) => number | undefined;
 
 export interface BandwidthRequest {
   readonly operation: CopyOperation;
-  /** Those that are read from or written to; none where only memory is copied. */
+  /** Source and target storages. Empty if only memory is copied. */
   readonly storages: readonly string[];
-  /** KiB/s that the caller asks for, 0 for no limit. */
+  /** Limit requested by the caller in KiB/s, or 0 for unlimited. */
   readonly wanted?: number | undefined;
-  /** The caller administers all of the storages, so that their limits do not bind. */
+  /** True if the caller administers all of the storages and may therefore exceed their limits. */
   readonly mayExceed?: boolean;
 }
 
-/** Bytes a second; undefined for no limit. */
+/** Returns the effective limit in bytes per second, or undefined if unlimited. */
 export function bandwidthLimit(
   services: Pick<GuestServices, 'storage' | 'store'>,
   { operation, storages, wanted, mayExceed }: BandwidthRequest,
@@ -29,13 +32,16 @@ export function bandwidthLimit(
   const own = storages.map(
     (storage) => limitIn(services.storage.config(storage).properties.bwlimit, operation) ?? general,
   );
-  // The memory of a VM comes from no storage.
+  // Copying VM memory involves no storage, so the datacenter limit applies.
   const lowest = least(storages.length > 0 ? own : [general]);
   const limit = wanted === undefined ? lowest : mayExceed ? wanted : least([wanted, lowest]);
   return limit ? Math.floor(limit * 1024) : undefined;
 }
 
-/** The limit in a text such as `clone=51200,default=102400`; undefined when it sets none. */
+/**
+ * Returns the operation's limit from a string such as `clone=51200,default=102400`, or undefined if none is
+ * set.
+ */
 function limitIn(text: string | undefined, operation: CopyOperation): number | undefined {
   const values = new Map(
     (text ?? '')
@@ -46,7 +52,7 @@ function limitIn(text: string | undefined, operation: CopyOperation): number | u
   return value === undefined || !/^\d+(\.\d+)?$/.test(value) ? undefined : Number(value);
 }
 
-/** The lowest one that limits at all: 0 does not. */
+/** Returns the lowest limit, ignoring 0, which means unlimited. */
 function least(limits: readonly (number | undefined)[]): number | undefined {
   const real = limits.filter((limit) => limit !== undefined && limit > 0) as number[];
   return real.length === 0 ? undefined : Math.min(...real);

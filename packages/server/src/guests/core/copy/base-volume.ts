@@ -1,4 +1,4 @@
-/** Base volumes: those of templates, on which linked clones rest. */
+/** Helpers for base volumes, the template volumes that back linked clones. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -11,7 +11,10 @@ export function isBaseVolume(volid: string): boolean {
   return name?.kind === 'image' && name.isBase;
 }
 
-/** The id that a volume gets when it becomes a base: of `vm-100-disk-0` `base-100-disk-0`, of `subvol-…` `basevol-…`. */
+/**
+ * Returns the ID that a volume has after conversion to a base volume: `vm-100-disk-0` becomes
+ * `base-100-disk-0`, and `subvol-…` becomes `basevol-…`.
+ */
 export function baseVolumeOf(volid: string): string {
   return volid.replace(
     /(^|[:/])(vm|subvol)-(\d+-[^/]*)$/,
@@ -19,7 +22,10 @@ export function baseVolumeOf(volid: string): string {
   );
 }
 
-/** Refuses to start a guest whose conversion to a template could not be completed: its base images are read-only. */
+/**
+ * Throws if an interrupted template conversion left the guest with a base image. Base images are read-only,
+ * so the guest must not start.
+ */
 export function demandNoBase(kind: GuestKind, vmid: number, properties: ConfigProperties): void {
   const { type, label, unusedKeys } = kind;
   const base = Object.keys(properties).find((key) => {

@@ -1,4 +1,7 @@
-/** Clones of guests and templates: linked ones rest on base volumes, full ones have copies of all disks. */
+/**
+ * Clones guests and templates. A linked clone is backed by base volumes, and a full clone gets a copy of
+ * every disk.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -26,16 +29,16 @@ export interface CloneRequest {
 }
 
 export interface ClonePlan {
-  /** What is cloned: the guest of now, or as a snapshot keeps it. */
+  /** Config to clone, either the current one or that of a snapshot. */
   readonly properties: ConfigProperties;
   readonly template: boolean;
   readonly full: boolean;
   readonly disks: readonly GuestDisk[];
-  /** With `full`: one for each disk. */
+  /** One entry per disk for a full clone. Empty for a linked clone. */
   readonly copies: readonly CopyPlan[];
 }
 
-/** Decides how the clone is made. Throws what forbids it. */
+/** Validates a clone request and returns the plan. Throws if the guest cannot be cloned as requested. */
 export async function planClone(
   services: GuestServices,
   kind: GuestKind,
@@ -70,7 +73,10 @@ export async function planClone(
   return { properties, template, full, disks, copies };
 }
 
-/** The guest as the snapshot keeps it, with the guest's own notes: those in the section are about the snapshot. */
+/**
+ * Returns the snapshot's properties with the guest's current notes, because the notes in the snapshot section
+ * describe the snapshot.
+ */
 function snapshotted(file: GuestConfigFile, snapname: string): ConfigProperties {
   const kept = file.snapshots[snapname];
   if (!kept)
@@ -80,7 +86,7 @@ function snapshotted(file: GuestConfigFile, snapname: string): ConfigProperties 
   return description === undefined ? properties : { ...properties, description };
 }
 
-/** Can a linked clone rest on this disk? */
+/** Returns whether the disk can back a linked clone. */
 export async function isLinkable(
   services: GuestServices,
   kind: GuestKind,
@@ -109,7 +115,10 @@ export async function demandLinkable(
   );
 }
 
-/** Nothing writes to the disks of a template, so that many clones of it can be made at once. */
+/**
+ * Runs `work` under the guest lock. Templates are not locked: their disks are read-only, so they can be
+ * cloned concurrently.
+ */
 export async function whileCloned(
   services: GuestServices,
   { type }: GuestKind,
@@ -121,7 +130,10 @@ export async function whileCloned(
   await (file.properties.template === '1' ? work() : guestLock(services, type, vmid, task, work));
 }
 
-/** A clone is as protected as what it was made of. Removed with the clone's own document. */
+/**
+ * Copies the source guest's firewall config so that the clone has the same protection. The copy is removed
+ * together with the clone's config.
+ */
 export async function copyFirewall(
   { store }: GuestServices,
   vmid: number,
@@ -132,7 +144,10 @@ export async function copyFirewall(
   if (text !== undefined) await store.commit([], [{ path: guestFirewall(newid), text }], { author });
 }
 
-/** Volumes that rest on those of the original; everything made on the way is registered for undo, here and below. */
+/**
+ * Creates linked clones of the source disks. Like the functions below, it registers an undo for everything it
+ * creates.
+ */
 export async function linkedClones(
   services: GuestServices,
   { newid, snapname }: CloneRequest,
@@ -153,13 +168,16 @@ export async function linkedClones(
   return made;
 }
 
-/** A disk to be copied, and the new volume that it is copied to. */
+/** A planned disk copy and its target volume. */
 export interface DiskCopy {
   readonly plan: CopyPlan;
   readonly target: NewVolume;
 }
 
-/** The empty volumes of a full clone, and how many bytes a second may go into them. */
+/**
+ * Allocates the empty target volumes of a full clone and returns them with the rate limit in bytes per
+ * second.
+ */
 export async function cloneTargets(
   services: GuestServices,
   { newid }: CloneRequest,
@@ -177,7 +195,10 @@ export async function cloneTargets(
   return { copies: targets, rateLimit };
 }
 
-/** Fills them one after the other. `inUse`: the guest runs, and a state is copied that does not change any more. */
+/**
+ * Copies the disks into their targets sequentially. Set `inUse` when copying an immutable state of a running
+ * guest.
+ */
 export async function fillTargets(
   services: GuestServices,
   kind: GuestKind,

@@ -1,4 +1,4 @@
-/** How copies of disks are taken back when their task fails or dies; see tasks/undo.ts. */
+/** Undo handlers that clean up after a disk copy task fails or is killed. See tasks/undo.ts. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { textArg, type UndoArgs, type UndoContext, type UndoTable } from '../../../tasks/undo.ts';
 import { kindOf } from '../../guest-kinds.ts';
@@ -11,10 +11,10 @@ import { baseVolumeOf } from './base-volume.ts';
 import { forgetGoneUndo, settleBaseUndo, settleCopyUndo, settleRenameUndo } from './undo-names.ts';
 import { dropVolume, replaceVolume } from './volume-switch.ts';
 
-/** How long an undo waits for the guest's lock (ms): another task may have been faster. */
+/** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
 const lockPatience = 60_000;
 
-/** Runs an undo while no task works on the guest. */
+/** Runs an undo while holding the guest lock. */
 export function whileUndisturbed(
   services: GuestServices,
   vmid: number,
@@ -50,7 +50,7 @@ async function settleBase(
   const guest = tryReadGuest(services, kind, vmid);
   const base = baseVolumeOf(volid);
   if (!guest || !(await volumeExists(services, base))) return;
-  // For a moment the image has both names.
+  // The image briefly has both names during conversion. If it still does, finish the conversion.
   if (await volumeExists(services, volid)) await services.storage.makeBase(volid);
   await writeGuest(services.store, guest, replaceVolume(kind, guest.file, volid, base), 'undo');
 }
@@ -66,7 +66,7 @@ async function forgetGone(
   await writeGuest(services.store, guest, dropVolume(kind, guest.file, volid), 'undo');
 }
 
-/** The owner's configuration decides: as long as it names the old volume, that is what it has to find. */
+/** Reverts a volume rename if the original owner's config still references the old name. */
 async function settleRename(
   services: GuestServices,
   kind: GuestKind,
@@ -78,12 +78,12 @@ async function settleRename(
   const owner = tryReadGuest(services, kind, vmid);
   if (!owner || !kind.namesAnywhere(owner.file, from) || !(await volumeExists(services, to))) return;
   if (await volumeExists(services, from)) {
-    // The rename was cut off in the middle: for a moment the image has both names.
+    // The rename was interrupted while the image had both names.
     await removeUnusedVolume(services, to, context);
     return;
   }
   const name = from.slice(from.lastIndexOf('/') + 1).replace(/^.*:/, '');
-  // The volume can be named after another VMID, which the guest had before its node joined a cluster.
+  // The old volume name may contain a different VMID, which the guest had before its node joined a cluster.
   await services.storage.rename(to, Number(args.formerly ?? vmid), { name });
 }
 

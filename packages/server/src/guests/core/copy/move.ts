@@ -1,4 +1,4 @@
-/** Moving a disk to another storage or format: what is the same for every kind of guest. */
+/** Moves a disk to another storage or format. Contains the steps shared by all guest types. */
 
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -16,16 +16,16 @@ import { dropVolume, moveToVolume } from './volume-switch.ts';
 
 export interface MoveRequest {
   readonly vmid: number;
-  /** Configuration key. */
+  /** Config key of the disk. */
   readonly disk: string;
   readonly storage: string;
   readonly format?: string | undefined;
-  /** Remove the old volume. */
+  /** Remove the source volume after the move. */
   readonly delete?: boolean | undefined;
   readonly digest?: string | undefined;
 }
 
-/** The guest whose disk is asked for; rejects when it is locked or has changed. */
+/** Reads the guest that owns the disk. Throws if the guest is locked or the digest does not match. */
 export function readForMove(
   services: GuestServices,
   { type }: GuestKind,
@@ -37,7 +37,10 @@ export function readForMove(
   return guest;
 }
 
-/** Throws what forbids the move of a disk that can be moved at all. */
+/**
+ * Plans the copy for a disk move, or throws if the move is not possible. The caller must already have checked
+ * that this type of disk is movable.
+ */
 export async function planVolumeMove(
   services: GuestServices,
   kind: GuestKind,
@@ -65,10 +68,13 @@ export async function planVolumeMove(
   return copy;
 }
 
-/** How one disk gets to its new volume, and the configuration with it. */
+/** Copies one disk to its new volume and updates the config. */
 export type MoveWork = (copy: CopyPlan, rateLimit: number | undefined) => Promise<void>;
 
-/** The disk is where it was until the copy is whole; then the old volume goes, or stays as unused disk. */
+/**
+ * Moves a disk. The guest keeps using the source volume until the copy is complete. The source is then
+ * removed or kept as an unused disk.
+ */
 export async function moveVolume(
   services: GuestServices,
   kind: GuestKind,
@@ -81,7 +87,7 @@ export async function moveVolume(
     const copy = await hands.plan();
     const source = copy.source.volid;
     await hands.move(copy, hands.limitFor([parseVolumeId(source).storage, copy.storage]));
-    // From here on the disk is on its new volume, whatever happens.
+    // The disk is on its new volume. Later failures must not roll that back.
     task.keep();
     if (!request.delete) return;
     task.undo(forgetGoneUndo, { vmid, volid: source });
@@ -92,7 +98,7 @@ export async function moveVolume(
   });
 }
 
-/** Of a guest that does not run. */
+/** Moves a disk of a stopped guest. */
 export async function moveStopped(
   services: GuestServices,
   kind: GuestKind,
@@ -111,7 +117,7 @@ export async function moveStopped(
   await switchConfig(services, kind, vmid, copy, target, task.user);
 }
 
-/** The configuration names the new volume. */
+/** Updates the config to reference the new volume. */
 export async function switchConfig(
   services: GuestServices,
   kind: GuestKind,

@@ -1,4 +1,7 @@
-/** Giving a disk to another guest of the same kind on the node: its volume gets the other's name, no data moves. */
+/**
+ * Reassigns a disk to another guest of the same type on the same node. The volume is only renamed, and no
+ * data is copied.
+ */
 
 import { digestMismatch, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,16 +19,16 @@ import { dropVolume } from './volume-switch.ts';
 
 export interface ReassignRequest {
   readonly vmid: number;
-  /** Configuration key there. */
+  /** Config key of the disk in the source guest. */
   readonly disk: string;
   readonly targetVmid: number;
-  /** Key in the other guest's configuration; the same when absent. */
+  /** Config key in the target guest. Defaults to `disk`. */
   readonly targetDisk?: string | undefined;
   readonly digest?: string | undefined;
   readonly targetDigest?: string | undefined;
 }
 
-/** A disk that may go, as both guests have it. */
+/** A validated disk reassignment, with both guests and their config keys. */
 export interface Reassignment {
   readonly source: StoredGuest;
   readonly target: StoredGuest;
@@ -35,27 +38,29 @@ export interface Reassignment {
 }
 
 export interface ReassignPlan extends Reassignment {
-  /** What the other guest gets, still with the volume's present name. */
+  /** Config value for the target guest. It still contains the old volume name. */
   readonly text: string;
 }
 
-/** What each kind of guest does in its own way. */
+/** Steps of a reassignment that depend on the guest type. */
 export interface ReassignOperations {
   readonly kind: GuestKind;
-  /** Throws what forbids that this key of a guest goes elsewhere at all; gives its volume. */
+  /** Returns the key's volume. Throws if the key cannot be reassigned. */
   demandOwnVolume(key: string, text: string): string;
-  /** The value under its new key, its size as given; throws when it does not fit there. */
+  /**
+   * Returns the config value for the target key, with the given size. Throws if the disk is incompatible with
+   * that key.
+   */
   textFor(services: GuestServices, disk: Reassignment, size: string): string;
-  /** The configuration that has lost a disk, whose volume it names nowhere any more. */
+  /** Cleans up the source config after all references to the disk's volume have been removed. */
   without(file: GuestConfigFile, disk: string): GuestConfigFile;
-  /** The configuration with a new disk; that of a guest that runs has it pending. */
+  /** Adds the disk to the target config. For a running guest, it is added as a pending change. */
   with(file: GuestConfigFile, key: string, text: string, running: boolean): GuestConfigFile;
-  /** Tries to give the disk to the running guest at once. */
-  /** Resolves with what the running guest did not take. */
+  /** Tries to hotplug the disk into the running guest. Resolves to the changes that could not be applied. */
   plugIn(services: GuestServices, vmid: number, key: string, task: TaskContext): Promise<Problems>;
 }
 
-/** Throws what forbids it. */
+/** Validates a reassignment and returns the plan. Throws if the disk cannot be reassigned. */
 export async function planReassign(
   services: GuestServices,
   operations: ReassignOperations,
@@ -167,7 +172,7 @@ function demandMovable(
   }
 }
 
-/** The volume has its new name before either configuration says so; both change in one step. */
+/** Reassigns a disk. Renames the volume first, then updates both configs atomically. */
 export async function reassignDisk(
   services: GuestServices,
   operations: ReassignOperations,

@@ -1,4 +1,4 @@
-/** Turning a guest into a template: its disks become base volumes, which nothing changes any more. */
+/** Converts a guest to a template. Its disks become read-only base volumes. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -14,7 +14,10 @@ import { tryReadGuest, whileUndisturbed } from './copy-undos.ts';
 import { settleBaseUndo } from './undo-names.ts';
 import { replaceVolume } from './volume-switch.ts';
 
-/** Throws what forbids it; gives the disks that become bases. With `disk` only that one. */
+/**
+ * Returns the guest and the disks to convert, limited to `disk` if given. Throws if the guest cannot become a
+ * template.
+ */
 export async function demandTemplatable(
   services: GuestServices,
   kind: GuestKind,
@@ -77,8 +80,9 @@ async function demandBase(services: GuestServices, { key, volid }: GuestDisk): P
 }
 
 /**
- * A guest that is becoming a template: `{ vmid, disk }`, the one disk that was asked for or ''. Once a disk is a base image
- * the guest cannot be started any more, so that a conversion that broke off is completed.
+ * Undo for a template conversion, with arguments `{ vmid, disk }`. `disk` is the requested disk, or '' for
+ * all disks. The undo completes an interrupted conversion, because a guest cannot start once any of its disks
+ * is a base image.
  */
 const finishTemplateUndo = 'copy.finish-template';
 
@@ -119,7 +123,10 @@ export async function makeTemplate(
   });
 }
 
-/** Each disk gets its new name at once in the configuration too. */
+/**
+ * Converts the disks to base volumes and marks the guest as a template. The config is updated right after
+ * each disk is renamed.
+ */
 async function convert(
   services: GuestServices,
   kind: GuestKind,

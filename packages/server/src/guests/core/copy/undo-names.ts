@@ -1,10 +1,25 @@
-/** Names of the undos of copy-undos.ts, apart from them: registering one does not need its implementation. */
+/**
+ * Names of the undos in copy-undos.ts. They are kept separate so that a task can register an undo without
+ * importing its implementation.
+ */
 
-/** A disk of a guest that does not run was being copied: `{ vmid, volid }`. The copy goes, unless the guest has it. */
+/**
+ * Undo for copying a disk of a stopped guest, with arguments `{ vmid, volid }`. Removes the copy unless the
+ * guest's config references it.
+ */
 export const settleCopyUndo = 'copy.settle';
-/** A disk that was becoming a base image: `{ vmid, volid }`. When it has its new name, the configuration learns that. */
+/**
+ * Undo for converting a disk to a base image, with arguments `{ vmid, volid }`. Updates the config if the
+ * volume has already been renamed.
+ */
 export const settleBaseUndo = 'copy.settle-base';
-/** A volume that was being given to another guest: `{ from, to, vmid }`, volume ids and the owner before. */
+/**
+ * Undo for reassigning a volume, with arguments `{ from, to, vmid }`: the old and new volume IDs and the
+ * previous owner.
+ */
 export const settleRenameUndo = 'copy.settle-rename';
-/** A volume that is being removed while the configuration names it: `{ vmid, volid }`. Once it is gone, its name goes. */
+/**
+ * Undo for removing a volume that the config still references, with arguments `{ vmid, volid }`. Drops the
+ * reference if the volume no longer exists.
+ */
 export const forgetGoneUndo = 'copy.forget-gone';

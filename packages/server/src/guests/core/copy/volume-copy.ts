@@ -1,4 +1,7 @@
-/** New volumes for copies of disks: format, room, and the copy of a volume that no guest is writing to. */
+/**
+ * Creates target volumes for disk copies: chooses the format, checks free space, and copies volumes that no
+ * guest is writing to.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImageFormat, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -12,21 +15,24 @@ import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
 
-/** What one copy makes of a disk. */
+/** Source, target and format of one disk copy. */
 export interface CopyPlan {
-  /** Configuration key, for messages. */
+  /** Config key, used in messages. */
   readonly key: string;
   readonly source: Volume;
-  /** The state of this snapshot instead of the current one. */
+  /** Snapshot to copy instead of the current state. */
   readonly snapshot?: string | undefined;
-  /** Where it goes. */
+  /** Target storage. */
   readonly storage: string;
   readonly format: VolumeFormat;
-  /** Bytes; 0 for a folder without a limit. */
+  /** Size in bytes, or 0 for a directory without a size limit. */
   readonly size: number;
 }
 
-/** Decides where and in which format the copy of a disk is made. Rejects when the storage takes none of such a guest. */
+/**
+ * Chooses the target storage and format for a disk copy. Throws if the storage cannot hold disks of this
+ * guest type.
+ */
 export async function planCopy(
   services: GuestServices,
   kind: GuestKind,
@@ -55,7 +61,7 @@ export async function planCopy(
   return { key, source, snapshot: wish.snapshot, storage, format, size };
 }
 
-/** Rejects with 'no-space' when the copies together cannot fit. */
+/** Throws 'no-space' if a target storage lacks free space for all of its copies. */
 export async function demandRoom(services: GuestServices, plans: readonly CopyPlan[]): Promise<void> {
   const needed = new Map<string, number>();
   for (const plan of plans) {
@@ -69,7 +75,10 @@ export async function demandRoom(services: GuestServices, plans: readonly CopyPl
   }
 }
 
-/** At most what the image and the bases below it take: holes are not copied. */
+/**
+ * Returns an upper bound on the bytes to copy: the space used by the image and its backing chain. Holes are
+ * not copied.
+ */
 async function bytesToCopy(services: GuestServices, volume: Volume): Promise<number> {
   let used = 0;
   for (let one: Volume | undefined = volume; one; ) {
@@ -81,11 +90,14 @@ async function bytesToCopy(services: GuestServices, volume: Volume): Promise<num
 
 export interface NewVolume {
   readonly volid: string;
-  /** Bytes; 0 for a folder without a limit. */
+  /** Size in bytes, or 0 for a directory without a size limit. */
   readonly size: number;
 }
 
-/** Makes the empty volume of a copy. `onPlaced` registers its undo, the moment that it has its name. */
+/**
+ * Allocates the empty target volume of a copy. `onPlaced` is called as soon as the volume has its final name,
+ * so that the caller can register an undo.
+ */
 export async function makeTarget(
   services: GuestServices,
   plan: CopyPlan,
@@ -106,17 +118,17 @@ export async function makeTarget(
 }
 
 export interface FillOptions {
-  /** Bytes a second. */
+  /** Rate limit in bytes per second. */
   readonly rateLimit?: number | undefined;
   readonly signal: AbortSignal;
   readonly onProgress: (fraction: number) => void;
-  /** Holds the copy back while the storage of its target is almost full. */
+  /** Pauses the copy while the target storage is almost full. */
   readonly mustWait?: MustWait;
-  /** A guest has the source open; only for copies of snapshots. */
+  /** True if a guest has the source open. Only valid when copying a snapshot. */
   readonly inUse?: boolean;
 }
 
-/** Copies an image into its target, through whatever QEMU reaches both by. */
+/** Copies an image into its target volume, using whichever QEMU access method each storage provides. */
 export async function fillImageVolume(
   services: GuestServices,
   plan: CopyPlan,
@@ -130,7 +142,8 @@ export async function fillImageVolume(
   await fillImage({
     from,
     to: { ...to, format: to.format as ImageFormat },
-    // A new volume of a thin storage reads as zeros; what others hand out may hold somebody's old data.
+    // New volumes on thin storage read as zeros. On other storage they may contain stale data from a previous
+    // owner.
     zeroed: capabilities.thin,
     inUse,
     signal,

@@ -1,11 +1,14 @@
-/** Another volume in the place of one, wherever a configuration names it now or after the next start. Pure. */
+/** Pure functions that replace or remove volume references in a guest config. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
 import type { GuestKind } from '../guest-kind.ts';
 
-/** `size` as the configuration writes it; absent: as before. */
+/**
+ * Replaces volume `from` with `to` in the current and pending config. `size` uses the config format, such as
+ * `32G`. If omitted, the size is unchanged.
+ */
 export function replaceVolume(
   kind: GuestKind,
   file: GuestConfigFile,
@@ -27,7 +30,10 @@ export function replaceVolume(
   };
 }
 
-/** Volumes have other names on this node: all that names them follows, snapshots included. */
+/**
+ * Maps all volume IDs in the config, including those in snapshots, to the names that the volumes have on this
+ * node.
+ */
 export function renameVolumes(
   kind: GuestKind,
   file: GuestConfigFile,
@@ -51,7 +57,9 @@ export function renameVolumes(
   };
 }
 
-/** A disk has gone over to another volume. The old one stays as unused disk, unless a snapshot names it. */
+/**
+ * Points a disk at its new volume. The old volume is kept as an unused disk, unless a snapshot references it.
+ */
 export function moveToVolume(
   kind: GuestKind,
   file: GuestConfigFile,
@@ -63,7 +71,7 @@ export function moveToVolume(
   return kind.namesAnywhere(moved, from) ? moved : addUnused(kind, moved, from);
 }
 
-/** Keeps a volume as unused disk. Throws 'failed' when there are too many of them. */
+/** Adds a volume as an unused disk. Throws 'failed' if all `unusedN` keys are taken. */
 export function addUnused(
   { unusedKeys }: Pick<GuestKind, 'unusedKeys'>,
   file: GuestConfigFile,
@@ -78,7 +86,7 @@ export function addUnused(
   return { ...file, properties: { ...file.properties, [free]: volid } };
 }
 
-/** Forgets a volume: whatever names it now or after the next start is taken out. */
+/** Removes all references to a volume from the current and pending config. */
 export function dropVolume(kind: GuestKind, file: GuestConfigFile, volid: string): GuestConfigFile {
   const without = (properties: ConfigProperties) =>
     Object.fromEntries(Object.entries(properties).filter(([key, text]) => !names(kind, key, text, volid)));

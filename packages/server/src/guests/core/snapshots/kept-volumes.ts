@@ -1,9 +1,12 @@
-/** Volumes that a snapshot's end or a rollback leaves without a place in the configuration. Pure. */
+/**
+ * Keeps volumes that would become unreferenced after a snapshot is deleted or rolled back to. This module
+ * does no I/O.
+ */
 import type { GuestConfigFile } from '../config/config-file.ts';
 import { addUnused } from '../copy/volume-switch.ts';
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 
-/** Volumes that nothing names any more stay with the guest as unusedN. */
+/** Adds the volumes that are no longer referenced to the config as unusedN. */
 export function keepingVolumes(
   kind: GuestKind,
   disks: readonly GuestDisk[],

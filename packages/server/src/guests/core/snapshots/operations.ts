@@ -1,4 +1,4 @@
-/** What each kind of guest does in its own way when snapshots of it are taken, removed and gone back to. */
+/** Guest-type-specific operations for creating, removing and rolling back snapshots. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -9,19 +9,25 @@ import type { ConfigProperties } from '../config/config-file.ts';
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 import type { GuestServices } from '../guest-services.ts';
 
-/** Works on the snapshots of single disks, whether the guest runs or not. */
+/** Snapshot operations on individual disks. They work on both running and stopped guests. */
 export interface DiskOperations {
-  /** Removes the snapshot of a disk; no error when it is gone. */
+  /** Removes the snapshot from a disk. Succeeds if the snapshot does not exist. */
   remove(disk: GuestDisk, snapshot: string): Promise<void>;
-  /** Takes the snapshot of a disk back, however far it has come. */
+  /** Undoes the creation of a disk snapshot, whichever stage it had reached. */
   abandon(disk: GuestDisk, snapshot: string): Promise<void>;
-  /** Ends a removal that broke off, so that what runs and the storage agree; the snapshot may still be there. */
+  /**
+   * Cleans up after an interrupted removal so that the running guest and the storage are consistent. The
+   * snapshot may still exist afterward.
+   */
   settleRemoval(disk: GuestDisk, snapshot: string): Promise<void>;
 }
 
 export interface SnapshotOperations {
   readonly kind: GuestKind;
-  /** Throws 'unsupported', and says which disk is why, when no snapshot of the guest can be taken now. */
+  /**
+   * Throws 'unsupported', naming the responsible disk, if the guest cannot be snapshotted in its current
+   * state.
+   */
   demandSnapshots(services: GuestServices, vmid: number, properties: ConfigProperties): Promise<void>;
   withDisks<T>(
     services: GuestServices,
@@ -29,11 +35,11 @@ export interface SnapshotOperations {
     signal: AbortSignal | undefined,
     work: (operations: DiskOperations) => Promise<T>,
   ): Promise<T>;
-  /** Ends the guest at once; no error when it does not run. Takes its lock. */
+  /** Stops the guest immediately. Succeeds if the guest is not running. Acquires the guest lock. */
   stop(services: GuestServices, vmid: number, task: TaskContext): Promise<void>;
 }
 
-/** The driver of a volume's storage, and the name that the volume has there. */
+/** Returns the storage driver for a volume and the volume's name within that storage. */
 export async function driverOf(
   services: Pick<GuestServices, 'storage'>,
   volid: string,
@@ -42,7 +48,9 @@ export async function driverOf(
   return { driver: await services.storage.driver(storage), name };
 }
 
-/** Throws 'unsupported' when the storage of a disk takes no snapshots of its format; says what would help. */
+/**
+ * Throws 'unsupported' if the disk's storage cannot snapshot the disk's format. The message suggests a fix.
+ */
 export async function demandSnapshotFormat(
   services: Pick<GuestServices, 'storage'>,
   kind: GuestKind,
@@ -72,7 +80,7 @@ export function noSnapshots(reason: AnyText): RyokanError {
   );
 }
 
-/** Has this volume a snapshot of that name? False when the volume is gone. */
+/** Returns whether the volume has a snapshot with this name. Returns false if the volume does not exist. */
 export async function hasSnapshot(
   services: Pick<GuestServices, 'storage'>,
   volid: string,

@@ -1,4 +1,4 @@
-/** Removing snapshots of a guest. */
+/** Removes guest snapshots. */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -14,8 +14,9 @@ import { hasSnapshot, type SnapshotOperations } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
 
 /**
- * Removes a snapshot from every disk, then from the document. What fails half-way leaves it marked as `delete`, without
- * the disks that are done: it can be removed again, and nobody goes back to it. With `force` failures are only warnings.
+ * Removes a snapshot from every disk and then from the config. If removal fails partway, the snapshot stays
+ * marked as `delete` and lists only the remaining disks, so removal can be retried but rollback is refused.
+ * With `force`, disk failures are logged as warnings.
  */
 export async function removeSnapshot(
   services: GuestServices,
@@ -29,7 +30,7 @@ export async function removeSnapshot(
     const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
     demandUnlocked(file.properties, kind.type);
     const disks = kind.disksOf(sectionOf(file, name));
-    // One that is incomplete already never counts as whole again.
+    // If the snapshot is already incomplete, use -1 so that the undo step never marks it as complete.
     const parts = sectionOf(file, name).snapstate === undefined ? partsOf(kind, file, name) : -1;
     task.undo('snapshot.end-removal', { vmid, name, parts });
     await changeFile(services, vmid, task.user, (now) => {
@@ -58,8 +59,9 @@ export async function removeSnapshot(
 }
 
 /**
- * Undo: the removal of a snapshot broke off. One that still has all its `parts` is kept, one without any is removed, and what
- * lies between stays marked. The guest is free in any case. Safe to repeat.
+ * Undo step for an interrupted snapshot removal. Keeps the snapshot if all of its `parts` (volumes) still
+ * exist, removes it if none do, and otherwise leaves it marked as `delete`. Always unlocks the guest.
+ * Idempotent.
  */
 export async function endRemoval(
   services: GuestServices,
@@ -84,13 +86,16 @@ export async function endRemoval(
   });
 }
 
-/** How many volumes a snapshot is made of. */
+/** Returns the number of volumes in a snapshot, including the memory state. */
 function partsOf(kind: GuestKind, file: GuestConfigFile, name: string): number {
   const section = sectionOf(file, name);
   return kind.disksOf(section).length + (section.vmstate === undefined ? 0 : 1);
 }
 
-/** What a snapshot's section names and is not there any more: keys of disks, and `vmstate`. */
+/**
+ * Returns the keys of a snapshot section (disk keys and `vmstate`) whose data no longer exists on the
+ * storage.
+ */
 async function removedParts(
   services: GuestServices,
   kind: GuestKind,
@@ -105,7 +110,7 @@ async function removedParts(
   return gone;
 }
 
-/** The volumes of the disks stay with the guest. */
+/** Removes the given keys from a snapshot section. The guest keeps the volumes of the removed disks. */
 function withoutParts(
   kind: GuestKind,
   file: GuestConfigFile,
@@ -118,7 +123,10 @@ function withoutParts(
   return keepingVolumes(kind, disks, withSection(file, name, without));
 }
 
-/** A disk of a snapshot may be plugged in elsewhere today, or nowhere: a running guest knows it by the key of now. */
+/**
+ * Pairs each disk of a snapshot with its current config key, which is how a running guest identifies the
+ * disk. Since the snapshot was taken, the disk may have been attached under another key or detached.
+ */
 function currentKeys(
   kind: GuestKind,
   file: GuestConfigFile,

@@ -1,4 +1,4 @@
-/** Going back to a snapshot. */
+/** Rolls a guest back to a snapshot. */
 
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -14,7 +14,7 @@ import { keepingVolumes } from './kept-volumes.ts';
 import { driverOf, hasSnapshot, type SnapshotOperations } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
 
-/** What forbids it, said before a task is made. */
+/** Throws if the guest cannot be rolled back. Runs before the task is created. */
 export async function demandRollback(
   services: GuestServices,
   { type, disksOf }: GuestKind,
@@ -53,7 +53,7 @@ export async function demandRollback(
   }
 }
 
-/** Stops the guest and brings disks and configuration back. */
+/** Stops the guest and restores its disks and config from the snapshot. */
 export async function rollbackGuest(
   services: GuestServices,
   operations: SnapshotOperations,
@@ -67,7 +67,8 @@ export async function rollbackGuest(
   await guestLock(services, kind.type, vmid, task, async () => {
     await demandRollback(services, kind, vmid, name);
     task.signal.throwIfAborted();
-    // From here on there is no way but forward: the first disk that has gone back has lost its state of now.
+    // Rolling back a disk discards its current state, so from here on the undo step can only finish the
+    // rollback.
     task.undo('snapshot.finish-rollback', { vmid, name });
     await changeFile(services, vmid, task.user, (file) => ({
       ...file,
@@ -78,7 +79,7 @@ export async function rollbackGuest(
   });
 }
 
-/** Undo: carries on with a rollback that has begun. Safe to repeat. */
+/** Undo step that completes an interrupted rollback. Idempotent. */
 export async function finishRollback(
   services: GuestServices,
   kind: GuestKind,

@@ -1,22 +1,25 @@
 /**
- * Snapshots in a guest's configuration document. Each is a section that holds the configuration of its moment, and
- * beside it when it was taken and where the memory is; `parent` makes a tree of them. Pure functions.
+ * Pure functions for the snapshots in a guest config file. Each snapshot is a section that holds a copy of
+ * the config, the snapshot time and the memory state volume. The `parent` key links the snapshots into a
+ * tree.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
 
-/** Keys of now that no snapshot keeps: state of operations, and volumes that are no part of the guest. */
+/**
+ * Config keys that are not copied into a snapshot: the state of operations in progress, and unused volumes.
+ */
 const notKept = /^(?:lock|snapstate|snaptime|vmstate|running(?:machine|cpu|-nets-host-mtu)|unused\d+)$/;
 
-/** Keys of a section that describe the snapshot and not the guest. */
+/** Section keys that describe the snapshot itself rather than the guest. */
 const ofSnapshot =
   /^(?:snapstate|snaptime|vmstate|running(?:machine|cpu|-nets-host-mtu)|description|parent)$/;
 
 const maxName = 40;
 
-/** Throws 'parameter' for a name that cannot be one, 'exists' for one that is taken. */
+/** Throws 'parameter' if the name is invalid or reserved, and 'exists' if it is already in use. */
 export function demandFreeName(file: GuestConfigFile, name: string): void {
   if (/^(?:current|pending)$/i.test(name)) {
     throw new RyokanError(
@@ -36,7 +39,7 @@ export function demandFreeName(file: GuestConfigFile, name: string): void {
     throw new RyokanError('exists', msg('snapshot.exists')`snapshot name '${name}' already used`);
 }
 
-/** The section of a snapshot. Throws 'not-found' with the text that clients match on. */
+/** Returns the config section of a snapshot. Throws 'not-found' with the message that clients match on. */
 export function sectionOf(file: GuestConfigFile, name: string): ConfigProperties {
   const section = file.snapshots[name];
   if (!section)
@@ -51,7 +54,10 @@ export interface NewSnapshot {
   readonly time: number;
 }
 
-/** Enters a snapshot that is being made, and locks the guest. `memory`: the keys that say where its memory is. */
+/**
+ * Adds a snapshot section in the `prepare` state and locks the guest. `memory` holds the keys that describe
+ * the saved memory state.
+ */
 export function withPrepared(
   file: GuestConfigFile,
   snapshot: NewSnapshot,
@@ -73,7 +79,7 @@ export function withPrepared(
   };
 }
 
-/** A prepared snapshot that is there now: the guest stands on it. */
+/** Marks a prepared snapshot as complete, makes it the parent of the current state and unlocks the guest. */
 export function withFinished(file: GuestConfigFile, name: string): GuestConfigFile {
   const { snapstate: _state, ...section } = sectionOf(file, name);
   const { lock: _lock, ...properties } = file.properties;
@@ -84,7 +90,7 @@ export function withFinished(file: GuestConfigFile, name: string): GuestConfigFi
   };
 }
 
-/** Changes the section of a snapshot; undefined values are removed. */
+/** Updates the section of a snapshot. Keys set to undefined are removed. */
 export function withSection(
   file: GuestConfigFile,
   name: string,
@@ -97,7 +103,7 @@ export function withSection(
   return { ...file, snapshots: { ...file.snapshots, [name]: section } };
 }
 
-/** Without a snapshot: what stood on it stands on its parent. */
+/** Removes a snapshot section and reparents its children to its parent. */
 export function withoutSnapshot(file: GuestConfigFile, name: string): GuestConfigFile {
   const { [name]: removed, ...rest } = file.snapshots;
   const adopt = (properties: ConfigProperties): ConfigProperties => {
@@ -110,8 +116,8 @@ export function withoutSnapshot(file: GuestConfigFile, name: string): GuestConfi
 }
 
 /**
- * The guest as it was in a snapshot. Notes stay those of now; nothing waits for the next start any more. Volumes that
- * are in use now and were not then have to be kept by the caller.
+ * Returns the config as it was in the snapshot, with the current description and no pending changes. The
+ * caller must preserve any volumes that were added after the snapshot.
  */
 export function rolledBack(file: GuestConfigFile, name: string, vmgenid: string): GuestConfigFile {
   const section = sectionOf(file, name);
@@ -121,7 +127,8 @@ export function rolledBack(file: GuestConfigFile, name: string, vmgenid: string)
     ...(description === undefined ? {} : { description }),
     parent: name,
   };
-  // The guest shall know that its time went back: random numbers and ids must not be used again.
+  // A new generation ID tells the guest that it was rolled back, so that it does not reuse random numbers or
+  // IDs.
   if (properties.vmgenid !== undefined && properties.vmgenid !== '0') properties.vmgenid = vmgenid;
   return { ...file, properties, pending: { properties: {}, delete: {} } };
 }
@@ -137,7 +144,7 @@ export interface SnapshotRow {
   readonly digest?: string;
 }
 
-/** All snapshots, and `current`, which stands on the last one. */
+/** Returns one row per snapshot, followed by a `current` row for the current state. */
 export function snapshotRows(
   file: GuestConfigFile,
   now: { running: boolean; digest: string },

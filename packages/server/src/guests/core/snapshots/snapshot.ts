@@ -1,4 +1,4 @@
-/** Taking snapshots of a guest, and taking one back that was not finished. */
+/** Creates guest snapshots and cleans up unfinished ones. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,7 +16,7 @@ export interface SnapshotRequest {
   readonly description?: string | undefined;
 }
 
-/** What forbids a snapshot, said before a task is made. */
+/** Throws if the snapshot cannot be taken. Runs before the task is created. */
 export async function demandSnapshotPossible(
   services: GuestServices,
   operations: SnapshotOperations,
@@ -34,8 +34,9 @@ export async function demandSnapshotPossible(
 }
 
 /**
- * Enters a snapshot, lets `take` make it of the disks, and says then that it is whole. `take` calls `enter` before it
- * changes the first disk, with the keys that say where the memory is, if that is saved too.
+ * Adds a snapshot to the config, calls `take` to snapshot the disks, and then marks the snapshot as complete.
+ * `take` must call `enter` before it changes the first disk, passing the memory state keys if memory is saved
+ * too.
  */
 export async function takeSnapshot(
   services: GuestServices,
@@ -64,7 +65,7 @@ export async function takeSnapshot(
   });
 }
 
-/** Undo: takes a snapshot back that was not finished. Safe to repeat. */
+/** Undo step that removes an unfinished snapshot. Idempotent. */
 export async function abandonSnapshot(
   services: GuestServices,
   operations: SnapshotOperations,

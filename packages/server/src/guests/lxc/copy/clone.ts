@@ -1,4 +1,4 @@
-/** Clones of containers and of templates. */
+/** Clones containers and container templates. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcNetFields, lxcNetKeys, lxcUnusedKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -37,7 +37,10 @@ export interface ContainerCloneRequest extends CloneRequest {
   readonly hostname?: string | undefined;
 }
 
-/** Decides how the clone is made. Throws what forbids it. */
+/**
+ * Validates a container clone request and returns the plan. Throws if the container cannot be cloned as
+ * requested.
+ */
 export async function planContainerClone(services: GuestServices, request: CloneRequest): Promise<ClonePlan> {
   const plan = await planClone(services, lxcKind, request);
   const { vmid, snapname } = request;
@@ -46,7 +49,8 @@ export async function planContainerClone(services: GuestServices, request: Clone
 }
 
 /**
- * Files that change while they are copied would be of no moment at all: a storage has to keep that of a running one.
+ * Throws if the container is running and its storages do not support snapshots. Copying files while they
+ * change would produce an inconsistent clone.
  */
 export async function demandCopyable(
   services: GuestServices,
@@ -65,7 +69,7 @@ export async function demandCopyable(
   });
 }
 
-/** Fills the claimed VMID `newid`. Everything made on the way is registered for undo. */
+/** Creates the clone under the already claimed VMID `newid`. Registers an undo for everything it creates. */
 export async function cloneContainer(
   services: GuestServices,
   request: ContainerCloneRequest,
@@ -82,7 +86,7 @@ export async function cloneContainer(
     for (const [i, { key }] of plan.disks.entries()) {
       const volume = made[i];
       if (!volume) continue;
-      // A folder without a limit has no size to tell.
+      // A directory without a size limit has no `size` property.
       const size = volume.size > 0 ? formatSize(volume.size) : undefined;
       values[key] = lxcKind.onVolume(key, plan.properties[key] ?? '', volume.volid, size);
     }
@@ -93,13 +97,16 @@ export async function cloneContainer(
   });
 }
 
-/** What belongs to the original or to the moment of a snapshot. */
+/** Keys that are specific to the source container or its snapshot and are not copied. */
 const ownKeys: ReadonlySet<string> = new Set([
   ...['lock', 'template', 'parent', 'snaptime', 'snapstate'],
   ...lxcUnusedKeys,
 ]);
 
-/** The original's configuration with a name and addresses of the clone's own. Its ids stay: files belong to them. */
+/**
+ * Returns the source config with a new host name and new MAC addresses. The ID mapping is kept, because file
+ * ownership depends on it.
+ */
 function cloneValues(
   original: ConfigProperties,
   { vmid, hostname, description }: ContainerCloneRequest,
@@ -141,8 +148,8 @@ async function fullCopies(
 }
 
 /**
- * Two systems with one machine-id would ask DHCP for the same address (it is in systemd-networkd's client identifier)
- * and be one machine in journals that are gathered.
+ * Gives the clone its own identity. Two systems with the same machine-id would request the same DHCP lease
+ * (systemd-networkd puts it in the client identifier) and would appear as one machine in aggregated journals.
  */
 async function giveIdentity(
   services: GuestServices,

@@ -1,8 +1,8 @@
 /**
- * Copies of file trees as a container sees them: owners, modes, times, ACLs, extended attributes with file capabilities,
- * hard links, device nodes and holes. Both run as the node's root with the node's ids, so that the ids of the container
- * come out as they were. tar reads names from folders and writes them below one: nothing that a container can put into
- * its tree leads a copy elsewhere.
+ * Copies a container's file tree with tar, preserving owners, modes, times, ACLs, extended attributes
+ * (including file capabilities), hard links, device nodes and holes. Both tar processes run as host root with
+ * host IDs, so the container's ID mapping is preserved. tar reads names from directories and writes them
+ * below a single directory, so nothing that a container puts in its tree can redirect the copy.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -16,15 +16,18 @@ import { holdProgram } from '../../../host/process/pause-when-full.ts';
 import type { FillOptions } from '../../core/copy/volume-copy.ts';
 
 export interface TreeCopy {
-  /** A process in whose mount namespace both folders are. */
+  /** PID of a process whose mount namespace contains both directories. */
   readonly namespace: number;
-  /** Configuration key, for messages. */
+  /** Config key, used in messages. */
   readonly key: string;
   readonly source: string;
   readonly copy: string;
 }
 
-/** tar's and the kernel's own: `system.*` are ACLs, which have an option, and `btrfs.*` no content. */
+/**
+ * tar options for ACLs and extended attributes. `system.*` is omitted because `--acls` covers it, and
+ * `btrfs.*` because it is not file content.
+ */
 const attributes = [
   ...['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=trusted.*'],
   '--xattrs-include=security.capability',
@@ -38,7 +41,10 @@ const writing = [
   ...[...attributes, '--delay-directory-restore'],
 ];
 
-/** Rejects with 'no-space' when the target is too small, and with the signal's reason. */
+/**
+ * Copies the tree. Rejects with 'no-space' if the target is too small, or with the signal's reason if
+ * aborted.
+ */
 export async function copyTree(copy: TreeCopy, options: Omit<FillOptions, 'inUse'>): Promise<void> {
   const { namespace, source } = copy;
   options.signal.throwIfAborted();
@@ -52,7 +58,7 @@ export async function copyTree(copy: TreeCopy, options: Omit<FillOptions, 'inUse
   options.signal.addEventListener('abort', kill);
   try {
     const meter = meterOf((blocks - bfree) * bsize, options);
-    // What breaks the pipe is said by the program that broke it.
+    // Ignore pipe errors. The tar process that broke the pipe reports the actual cause.
     await pipeline(reader.child.stdout as Readable, meter, writer.child.stdin as Writable).catch(() => {});
     const [read, written] = await Promise.all([reader.end, writer.end]);
     options.signal.throwIfAborted();
@@ -84,7 +90,10 @@ function tar(
   return { child, end: once(child, 'close').then(([code]) => ({ code, complaints })) };
 }
 
-/** Lets bytes through as fast as they may go, and says how far it is; `total` is what the source takes on its disk. */
+/**
+ * Returns a pass-through stream that enforces the rate limit and reports progress. `total` is the disk usage
+ * of the source in bytes.
+ */
 function meterOf(total: number, { rateLimit, onProgress }: Omit<FillOptions, 'inUse' | 'signal'>): Transform {
   const begin = performance.now();
   let done = 0;
@@ -99,7 +108,7 @@ function meterOf(total: number, { rateLimit, onProgress }: Omit<FillOptions, 'in
   });
 }
 
-/** Rejects with what the programs that copied the tree of `key` have complained about. */
+/** Throws if any program that copied the tree of `key` failed. The error is derived from its stderr. */
 export function demandDone(key: string, ends: readonly TarEnd[], program = 'tar'): void {
   if (ends.every(({ code }) => code === 0)) return;
   const said = ends.map(({ complaints }) => complaints).join('');

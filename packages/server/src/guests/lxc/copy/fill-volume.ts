@@ -1,4 +1,7 @@
-/** Copies of containers' volumes: images as they are, file trees where one of the two is a folder. */
+/**
+ * Copies container volumes. Images are copied directly, and the file tree is copied if the source or target
+ * is a directory.
+ */
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { run } from '../../../host/process/exec.ts';
 import {
@@ -13,7 +16,7 @@ import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { makeTree } from '../volumes/volumes.ts';
 import { copyTree } from './copy-tree.ts';
 
-/** Copies a volume that no container writes to, or the state of its snapshot, into a new one. */
+/** Copies an idle container volume, or one of its snapshots, into a new volume. */
 export async function fillVolume(
   services: GuestServices,
   _vmid: number,
@@ -26,9 +29,10 @@ export async function fillVolume(
   }
   const { storage } = services;
   const to = await storage.path(target.volid);
-  // Owner and mode of its root folder come from the source.
+  // The root directory gets its owner and mode from the source.
   if (plan.format === 'raw') await makeTree(to, 'raw', []);
-  // The mounts are seen by nobody else, and gone when this process is, whatever ends it.
+  // A private namespace hides the mounts from other processes and removes them when this process exits, even
+  // after a crash.
   const namespace = await MountNamespace.open([], services.paths.lxcRun);
   try {
     const [source, copy] = [namespace.folder('source'), namespace.folder('copy')];
@@ -44,11 +48,14 @@ export async function fillVolume(
   } finally {
     namespace.close();
   }
-  // What a task has reported as done shall survive a power cut.
+  // Sync so that a copy reported as complete survives a power failure.
   await run('sync', plan.format === 'raw' ? [to] : ['--file-system', to]);
 }
 
-/** The next mount of the volume may follow at once: two mounts of one image would spoil it. */
+/**
+ * Runs `work` with a volume mounted, and unmounts it before returning. The volume may be mounted again right
+ * afterward, and two concurrent mounts would corrupt an image.
+ */
 async function mounted(
   namespace: MountNamespace,
   mount: readonly string[],
@@ -63,7 +70,10 @@ async function mounted(
   }
 }
 
-/** A volume that may hold a journal to be replayed has to be mounted for writing; a base or a snapshot is never changed. */
+/**
+ * Returns the mount arguments for the source. Base volumes and snapshots are mounted read-only. Other volumes
+ * are mounted read-write, because their journal may need to be replayed.
+ */
 async function sourceMount(services: GuestServices, { source, snapshot }: CopyPlan): Promise<string[]> {
   const { storage } = services;
   const name = parseVolumeName(source.volid.slice(source.volid.indexOf(':') + 1));
@@ -75,17 +85,23 @@ async function sourceMount(services: GuestServices, { source, snapshot }: CopyPl
   return mountOf(source.format, path, fixed ? 'ro' : 'rw');
 }
 
-/** Arguments of mount(8) up to the target. Programs and devices of the tree mean nothing while it is copied. */
+/**
+ * Returns the mount(8) arguments, except for the target. Device nodes and setuid programs are disabled while
+ * the tree is copied.
+ */
 export async function mountOf(format: string, path: string, access: 'ro' | 'rw'): Promise<string[]> {
   if (format === 'subvol') return ['--bind', '-o', `${access},nodev,nosuid`, path];
-  // The original of a copy, or its snapshot, may be mounted at the same time and has the same identifier.
+  // The source of a copy, or its snapshot, may be mounted at the same time and has the same file system UUID.
   const twin = (await fileSystemOf(path)) === 'xfs' ? ',nouuid' : '';
   return ['-o', `loop,${access},nodev,nosuid,noatime${twin}`, path];
 }
 
 const mib = 1024 ** 2;
 
-/** What the files of a folder take, and as much again as a file system needs for itself; whole GiB. */
+/**
+ * Returns the image size needed for a directory: its disk usage plus file system overhead, rounded up to
+ * whole GiB.
+ */
 export async function roomFor({ storage }: GuestServices, volid: string): Promise<number> {
   const path = await storage.path(volid);
   const { stdout } = await run('du', ['--summarize', '--one-file-system', '--block-size=1', path]);

@@ -1,4 +1,4 @@
-/** Moving a container's volume to another storage. */
+/** Moves a container volume to another storage. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -17,7 +17,7 @@ import type { GuestServices } from '../../core/guest-services.ts';
 import { lxcKind } from '../kind.ts';
 import { isRunning } from '../lifecycle/process.ts';
 
-/** Throws what forbids the move. */
+/** Plans the copy for a volume move. Throws if the volume cannot be moved. */
 export async function planContainerMove(services: GuestServices, request: MoveRequest): Promise<CopyPlan> {
   const { vmid, disk } = request;
   const guest = readForMove(services, lxcKind, request);

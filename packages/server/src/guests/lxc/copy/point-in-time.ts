@@ -1,6 +1,6 @@
 /**
- * A running container's volumes as they are at one moment, kept by the storages while a clone or a backup is made of them. No
- * document names these snapshots: they are gone when that is done.
+ * Temporary storage snapshots that provide a point-in-time view of a running container's volumes during a
+ * clone or backup. They are not recorded in the config and are removed afterward.
  */
 import type { TaskContext } from '../../../tasks/task.ts';
 import { tryReadGuest } from '../../core/copy/copy-undos.ts';
@@ -11,10 +11,10 @@ import { whileHeld } from '../snapshot/hold.ts';
 import { containerSnapshots } from '../snapshot/operations.ts';
 import { snapshotVolumes } from '../snapshot/snapshot.ts';
 
-/** Removes such snapshots: `{ vmid, name }`. */
+/** Undo that removes the temporary snapshots, with arguments `{ vmid, name }`. */
 export const dropMomentUndo = 'lxc.drop-moment';
 
-/** Runs `work` with snapshots of this name. The caller holds the container's lock. */
+/** Runs `work` with temporary snapshots of the given name. The caller must hold the container's lock. */
 export async function withMoment(
   services: GuestServices,
   vmid: number,
@@ -32,7 +32,7 @@ export async function withMoment(
   }
 }
 
-/** Undo: no error when there are none. */
+/** Removes the temporary snapshots as an undo. Does nothing if they do not exist. */
 export async function dropMoment(services: GuestServices, vmid: number, name: string): Promise<void> {
   const guest = tryReadGuest(services, lxcKind, vmid);
   if (guest) await drop(services, vmid, lxcKind.disksOf(guest.file.properties), name);

@@ -1,4 +1,4 @@
-/** What giving a volume to another container needs beside the way that all guests go. */
+/** Container-specific steps for reassigning a volume to another container. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ReassignOperations } from '../../core/copy/reassign.ts';
@@ -47,7 +47,10 @@ export const containerReassign: ReassignOperations = {
   plugIn: (services, vmid, key, task) => applyToRunning(services, vmid, [key], task.user, task),
 };
 
-/** The files belong to ids of the node; a container with others would find them owned by nobody. */
+/**
+ * Throws if the containers have different ID mappings. Files are stored with host IDs, so they would appear
+ * as owned by `nobody` in the target.
+ */
 function demandSameIds(source: StoredGuest, target: StoredGuest): void {
   const idsOf = ({ file, vmid }: StoredGuest) =>
     JSON.stringify(idRanges(requireLxcConfig(file.properties, vmid)));

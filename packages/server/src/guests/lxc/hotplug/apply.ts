@@ -1,6 +1,7 @@
 /**
- * Changes of a running container, key by key: resources by its control group, network devices and mount points by the
- * kernel. What cannot be done now (features, names) waits in [PENDING] for the next start.
+ * Hotplugs config changes into a running container, one key at a time. Resource limits are applied through
+ * the cgroup, and network devices and mount points through the kernel. Other changes, such as features and
+ * names, stay in [PENDING] until the next start.
  */
 import { msg } from '@ryokan/api/text.ts';
 import {
@@ -27,18 +28,18 @@ export interface LiveChange {
   readonly services: GuestServices;
   readonly vmid: number;
   readonly key: string;
-  /** Value that the running container has; undefined: none. */
+  /** Current value in the running container, or undefined if the key is not set. */
   readonly before: string | undefined;
-  /** Value that it is to have; undefined: the key goes. */
+  /** New value, or undefined if the key is being removed. */
   readonly after: string | undefined;
-  /** The whole configuration with this change. */
+  /** Full config with this change applied. */
   readonly config: LxcConfig;
   readonly context: ChangeContext;
 }
 
 /**
- * Carries out what waits under `keys` as far as that is possible now; never rejects for what the container or the
- * kernel refuses. Resolves with what was tried and did not work. The caller holds the container's lock.
+ * Applies the pending changes of `keys` where possible and resolves to the errors of the failed attempts.
+ * Does not reject if the container or the kernel refuses a change. The caller must hold the container's lock.
  */
 export async function applyToRunning(
   services: GuestServices,

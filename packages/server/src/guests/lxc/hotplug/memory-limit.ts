@@ -1,6 +1,6 @@
 /**
- * The memory limit of control groups of version 2. The kernel accepts any value there and kills processes until the rest
- * fits; version 1 refuses by itself.
+ * Safely sets a cgroup v2 memory limit. With v2, the kernel accepts any limit and kills processes until usage
+ * fits, whereas v1 rejects a limit that is too low.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,15 +10,15 @@ import { msg } from '@ryokan/api/text.ts';
 const mib = 1024 ** 2;
 
 /**
- * Sets `memory.max` of a group to `bytes`. Throws RyokanError 'state' and changes nothing when the processes use more than
- * that: cached files do not count, as the kernel first gives up what it can.
+ * Sets `memory.max` of a cgroup to `bytes`. Throws RyokanError 'state' and changes nothing if the processes
+ * use more than that. Page cache does not count, because the kernel reclaims it first.
  */
 export function setMemoryLimit(group: string, bytes: number): void {
   const [limit, reclaim] = [join(group, 'memory.max'), join(group, 'memory.high')];
   const used = () => Number(readFileSync(join(group, 'memory.current'), 'utf8'));
   if (used() > bytes) {
     const before = readFileSync(reclaim, 'utf8').trim();
-    // Above this the kernel reclaims memory and slows processes down, but kills none.
+    // Above `memory.high`, the kernel reclaims memory and throttles processes, but does not kill them.
     writeFileSync(reclaim, String(bytes));
     const left = used();
     writeFileSync(reclaim, before);

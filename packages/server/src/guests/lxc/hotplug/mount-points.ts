@@ -1,6 +1,7 @@
 /**
- * Mount points of a running container: mounted on its stage as at a start, then given into its own mount namespace. Taken
- * out the same way back, where no process in it has something open there.
+ * Hotplugs mount points. A volume is mounted in the staging directory, as during a start, and then moved into
+ * the container's mount namespace. Unplugging reverses these steps and requires that no process in the
+ * container is using the mount.
  */
 
 import { mkdirSync } from 'node:fs';
@@ -21,9 +22,9 @@ import { betweenStates, type LiveChange } from './apply.ts';
 import { moveIntoNamespace, unmountInNamespace } from './move-mount.ts';
 
 interface Processes {
-  /** Its mounts are those of the node and the stage. */
+  /** PID of the LXC monitor, which sees the host's mounts and the staging directory. */
   readonly monitor: number;
-  /** Its mounts are the container's. */
+  /** PID of the container's init process, which sees the container's mounts. */
   readonly init: number;
 }
 
@@ -47,7 +48,10 @@ export async function changeMountPoint(change: LiveChange): Promise<Outcome> {
   return 'done';
 }
 
-/** Some options say nothing to a container that runs: the size is a note, the others are for backup and replication. */
+/**
+ * Compares two mount points, ignoring options that do not affect a running container. `size` is
+ * informational, and the others concern backup and replication.
+ */
 function sameMount(a: VolumeValue, b: VolumeValue): boolean {
   const { size: _a, backup: _b, replicate: _c, shared: _d, ...one } = a;
   const { size: _e, backup: _f, replicate: _g, shared: _h, ...other } = b;
@@ -92,7 +96,8 @@ async function takeOut({ monitor, init }: Processes, key: string, value: VolumeV
   const source = `${stage}/${key}`;
   const ours = mountedAt(monitor, source);
   const there = mountsOf(init).filter(({ what }) => what === ours);
-  // Links in the tree may have led the mount elsewhere; somebody inside may have unmounted it already.
+  // Symlinks in the container may have redirected the mount, or a process inside may already have unmounted
+  // it.
   const mounted = there.find(({ path }) => path === value.mp) ?? there.at(-1);
   if (mounted && !(await unmountInNamespace(init, mounted.path))) {
     throw new RyokanError(
@@ -112,11 +117,11 @@ async function leaveStage(monitor: number, source: string): Promise<void> {
 
 interface Mounted {
   readonly path: string;
-  /** Device, and the folder in it. */
+  /** Device number and the mounted directory within that device. */
   readonly what: string;
 }
 
-/** What a process sees mounted, in the order in which it was; proc(5). */
+/** Returns the mounts that a process sees, in mount order. See proc(5). */
 function mountsOf(pid: number): Mounted[] {
   const lines = (readTextIfPresent(`/proc/${pid}/mountinfo`) ?? '').split('\n').filter(Boolean);
   return lines.map((line) => {
@@ -128,6 +133,6 @@ function mountsOf(pid: number): Mounted[] {
   });
 }
 
-/** What is mounted at a path, the topmost; undefined: nothing. */
+/** Returns the identifier of the topmost mount at a path, or undefined if nothing is mounted there. */
 const mountedAt = (pid: number, path: string): string | undefined =>
   mountsOf(pid).findLast((one) => one.path === path)?.what;

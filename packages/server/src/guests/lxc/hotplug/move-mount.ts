@@ -1,8 +1,8 @@
 /**
- * A mount of one mount namespace brought into another, and taken out of it. No program of Debian does that: mount(8)
- * takes a path, and what is to be mounted has no path where it shall go; umount(8) looks for itself in the other side's
- * /proc. Perl, which every Debian has, makes the system calls: open_tree(2), setns(2), unshare(2), move_mount(2),
- * umount2(2).
+ * Moves a mount into another mount namespace and unmounts it there. No Debian tool can do this: mount(8)
+ * needs a source path, which does not exist in the target namespace, and umount(8) looks for its own process
+ * in the target's /proc. The system calls open_tree(2), setns(2), unshare(2), move_mount(2) and umount2(2)
+ * are therefore made from Perl, which is part of every Debian system.
  */
 import { arch } from 'node:process';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -10,29 +10,35 @@ import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
 
 export interface MountMove {
-  /** A process that sees the mount, at `source`. */
+  /** PID of a process that sees the mount at `source`. */
   readonly from: number;
   readonly source: string;
-  /** A process that shall see it too, at `target`. */
+  /** PID of a process whose namespace receives the mount at `target`. */
   readonly to: number;
   readonly target: string;
 }
 
-/** System calls that are newer than the common numbering have the same number everywhere. */
+/**
+ * These system calls were added after the numbering was unified, so their numbers are the same on all
+ * architectures.
+ */
 const openTree = 428;
 const moveMount = 429;
 const numbers: Readonly<Record<string, Readonly<Record<'setns' | 'unshare' | 'umount2', number>>>> = {
   x64: { setns: 308, unshare: 272, umount2: 166 },
   arm64: { setns: 268, unshare: 97, umount2: 39 },
 };
-/** errno(3): somebody works there. */
+/** EBUSY, see errno(3). */
 const busy = 16;
 
 /**
- * What a mount may not do (write, devices, setuid) the kernel locks when mounts of a namespace are copied into one of
- * another user namespace, and only then: without the copy, the container's root could take it back; mount_namespaces(7).
- * Folders are made as this root, so that a link in the tree leads to nothing that it may not change anyway.
- * Arguments: numbers of setns and unshare, the two processes, source, target.
+ * Perl script that moves a mount into a container. Arguments: the setns and unshare system call numbers, the
+ * two PIDs, the source and the target.
+ *
+ * The script unshares the mount namespace first, because the kernel locks mount restrictions (read-only,
+ * nodev, nosuid) only when mounts are copied into a namespace owned by another user namespace. Otherwise, the
+ * container's root could lift them (see mount_namespaces(7)). Directories are created as the container's
+ * root, so a symlink in the tree cannot reach anything that this user could not already modify.
  */
 const bringIn = String.raw`
 use strict;
@@ -64,7 +70,10 @@ my $none = '';
 syscall(${moveMount}, $tree, $none, $here, $target, $empty_path) == 0 or die "move_mount $target: $!\n";
 `;
 
-/** Arguments: numbers of setns and umount2, the process, the path. Links at the end of the path are not followed. */
+/**
+ * Perl script that unmounts a path in a container. Arguments: the setns and umount2 system call numbers, the
+ * PID and the path. A symlink in the last path component is not followed.
+ */
 const takeOut = String.raw`
 use strict;
 my ($setns, $umount2, $pid, $path) = @ARGV;
@@ -81,14 +90,14 @@ export async function moveIntoNamespace(move: MountMove): Promise<void> {
   await perl(bringIn, [...[setns, unshare, from, to].map(String), source, target], [0]);
 }
 
-/** False when somebody works there. */
+/** Unmounts a path in the mount namespace of `pid`. Returns false if the mount is busy. */
 export async function unmountInNamespace(pid: number, path: string): Promise<boolean> {
   const { setns, umount2 } = systemCalls();
   const code = await perl(takeOut, [String(setns), String(umount2), String(pid), path], [0, busy]);
   return code === 0;
 }
 
-/** Numbers of the system calls on this machine. */
+/** Returns the system call numbers for this architecture. */
 export function systemCalls() {
   const known = numbers[arch];
   if (known) return known;

@@ -1,4 +1,4 @@
-/** Network devices of a running container: plugged in, changed, taken out. */
+/** Adds, changes and removes network devices of a running container. */
 import { lxcNetFields } from '@ryokan/api/schema/lxc-config.ts';
 import { run } from '../../../host/process/exec.ts';
 import { guardNetDevice } from '../../../network/firewall/guard.ts';
@@ -17,7 +17,10 @@ import {
 } from '../net-device.ts';
 import { betweenStates, type LiveChange } from './apply.ts';
 
-/** Addresses are the container's own affair: it takes those of its files when they are set up at the next start. */
+/**
+ * Applies a network device change. The container's own network config files are not updated until the next
+ * start.
+ */
 export async function changeNetDevice(change: LiveChange): Promise<Outcome> {
   const { services, vmid, key, before, after } = change;
   const init = initProcess(services.paths, vmid);
@@ -38,7 +41,10 @@ export async function changeNetDevice(change: LiveChange): Promise<Outcome> {
   return 'done';
 }
 
-/** Bridge, VLAN, limit, firewall and cable change without a new network device; addresses by the kernel. */
+/**
+ * Returns whether the device can be reconfigured in place. This works for changes to the bridge, VLAN, rate
+ * limit, firewall, link state and addresses.
+ */
 function sameDevice(key: string, before: string, after: string): boolean {
   const [old, next] = [parseNetDevice(key, before), parseNetDevice(key, after)];
   const changed = differingFields(lxcNetFields, old, next);
@@ -65,7 +71,10 @@ async function adjust(
   }
 }
 
-/** A new network device; none without `text`. */
+/**
+ * Creates a network device and moves it into the container. If `text` is undefined, only the firewall is
+ * updated.
+ */
 async function plugIn(
   { services, vmid, key, config, context }: LiveChange,
   pid: number,
@@ -85,7 +94,7 @@ async function plugIn(
   }
 }
 
-/** Static addresses and gateways. */
+/** Configures the static addresses and gateways. */
 async function giveAddresses(pid: number, text: string, key: string): Promise<void> {
   const { name, ip, gw, ip6, gw6 } = parseNetDevice(key, text);
   for (const address of [ip, ip6]) {
@@ -97,7 +106,7 @@ async function giveAddresses(pid: number, text: string, key: string): Promise<vo
   }
 }
 
-/** The node's own `ip` in the container's network. */
+/** Runs the host's `ip` in the container's network namespace. */
 async function inContainer(pid: number, args: readonly string[]): Promise<void> {
   await run('nsenter', ['--target', String(pid), '--net', 'ip', ...args], { timeout: 10_000 });
 }

@@ -1,4 +1,7 @@
-/** CPU and memory of a running container: the same limits that guests/lxc/lxc-config.ts gives LXC at the start. */
+/**
+ * Changes the CPU and memory limits of a running container. These are the same limits that
+ * guests/lxc/lxc-config.ts passes to LXC at start.
+ */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -16,7 +19,7 @@ const resources: ReadonlySet<string> = new Set(['cores', 'cpulimit', 'cpuunits',
 
 export const isResource = (key: string): boolean => resources.has(key);
 
-/** Writes every limit of `config`; those that hold already change nothing. */
+/** Writes all limits of `config`. Rewriting an unchanged limit has no effect. */
 export async function changeResources(
   services: GuestServices,
   vmid: number,
@@ -32,7 +35,8 @@ export async function changeResources(
     const path = mount === undefined ? undefined : join(mount, name, file);
     return { path, value };
   });
-  // Memory with swap is never less than memory: growing, the sum goes first; shrinking, last.
+  // The memory+swap limit must never be below the memory limit, so it is written first when growing and last
+  // when shrinking.
   for (const { path, value } of inOrder(writes)) {
     if (path === undefined || !existsSync(path)) continue;
     if (path.endsWith('/cpuset.cpus')) writeCpus(path, value);
@@ -59,7 +63,10 @@ function inOrder(writes: readonly Write[]): Write[] {
   return grows ? [sum, ...others] : [...others, sum];
 }
 
-/** In version 1 the groups inside never have a CPU that the outer one lacks: they shrink before it and grow after it. */
+/**
+ * Writes a cpuset. In cgroup v1, a child's CPUs must be a subset of its parent's, so children shrink before
+ * the parent and grow after it.
+ */
 function writeCpus(path: string, value: string): void {
   const inner = innerGroups(dirname(path)).map((folder) => join(folder, 'cpuset.cpus'));
   const set = (paths: readonly string[]) => {
@@ -75,7 +82,7 @@ function writeCpus(path: string, value: string): void {
   if (readTextIfPresent(join(dirname(path), 'cgroup.clone_children')) !== undefined) set(inner);
 }
 
-/** Every group below a folder, outer ones first. */
+/** Returns all descendant cgroups, parents before their children. */
 function innerGroups(folder: string): string[] {
   const found = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isDirectory());
   return found.flatMap(({ name }) => [join(folder, name), ...innerGroups(join(folder, name))]);

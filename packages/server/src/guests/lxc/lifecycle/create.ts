@@ -1,4 +1,7 @@
-/** Creating a container: its volumes, the template unpacked into them, the first set-up, the stored configuration. */
+/**
+ * Creates a container: allocates its volumes, unpacks the template into them, runs the initial setup and
+ * stores the config.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -26,22 +29,24 @@ import { setUpInside } from './run-setup.ts';
 
 export interface CreateOptions {
   readonly change: ConfigChange;
-  /** Path of the template, or of a backup. */
+  /** Path of the template or backup archive. */
   readonly archive: string;
-  /** The files of a backup that is no archive, as tar has them. */
+  /** Tar stream of the files, for a backup that is not stored as an archive file. */
   readonly content?: AsyncIterable<Buffer> | undefined;
-  /** See UnpackOptions. */
+  /** See `UnpackOptions`. */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
   readonly ignoresErrors?: boolean | undefined;
-  /** It is a backup: the system in it stays as it is. */
+  /**
+   * True when restoring a backup. The initial setup is skipped so that the restored system stays unchanged.
+   */
   readonly restores?: boolean;
-  /** For volumes that say a size and no storage. */
+  /** Default storage for volumes that specify only a size. */
   readonly storage?: string | undefined;
   readonly password?: string | undefined;
   readonly sshKeys?: string | undefined;
 }
 
-/** Fills a claimed VMID. Everything made on the way is registered for undo. */
+/** Creates the container under an already claimed VMID. Registers an undo for everything it creates. */
 export async function createContainer(
   services: GuestServices,
   vmid: number,
@@ -53,7 +58,7 @@ export async function createContainer(
   await writeGuest(services.store, claimed, newConfigFile(values), 'create');
 }
 
-/** Makes the container's volumes and what is in them; the configuration that is to be stored. */
+/** Creates and populates the container's volumes. Returns the config values to store. */
 export async function makeContainer(
   services: GuestServices,
   vmid: number,
@@ -80,7 +85,7 @@ export async function makeContainer(
   return values;
 }
 
-/** What is in the template, and the first set-up, into its mounted volumes. */
+/** Mounts the volumes, unpacks the template into them and runs the initial setup. */
 async function fill(
   owner: VolumeOwner,
   values: Record<string, string>,
@@ -95,7 +100,7 @@ async function fill(
       ...(content ? { content } : {}),
       pace,
       ignoresErrors,
-      // The configuration that backups carry.
+      // Skip the guest config that is embedded in backups.
       exclude: restores ? ['./etc/vzdump', 'etc/vzdump'] : [],
       root,
       ids,
@@ -127,7 +132,7 @@ async function fill(
   });
 }
 
-/** Storages of the container's volumes. */
+/** Returns the storages of the container's volumes. */
 const storagesIn = (values: Readonly<Record<string, string>>): string[] =>
   ['rootfs', ...lxcMountKeys].flatMap((key) => {
     const volid = volumeOf(key, values[key] ?? '');
@@ -139,10 +144,13 @@ const noLogin = (vmid: number): Text =>
     'lxc.noLogin',
   )`No login to CT ${vmid} is possible: its root user has neither a password nor an SSH key. Set a password with 'pct exec ${vmid} -- passwd' once it runs.`;
 
-/** An OCI image says what runs in the container; what the caller has said goes before it. */
+/**
+ * Copies the entrypoint, environment and LXC settings of an OCI image into the config. An entrypoint or
+ * environment set by the caller takes precedence.
+ */
 function takeProgram(values: Record<string, string>, { entrypoint, env, lxc }: ContainerProgram): void {
   if (values.entrypoint === undefined && entrypoint !== undefined) values.entrypoint = entrypoint;
-  // Nothing in it sets up its network devices, unless it has an init system.
+  // Without an init system, nothing in the container configures the network, so the host must do it.
   if (values.entrypoint !== undefined && values.entrypoint !== '/sbin/init') {
     for (const key of lxcNetKeys) {
       const text = values[key];
@@ -159,7 +167,7 @@ function managedByNode(key: string, text: string): string {
   return formatPropertyString(lxcNetFields, { 'host-managed': true, ...device });
 }
 
-/** The configuration as it is going to be stored, volumes still as the caller has asked for them. */
+/** Returns the config values with defaults applied. The volumes are not allocated yet. */
 function withDefaults(services: GuestServices, { change, storage }: CreateOptions): Record<string, string> {
   const values: Record<string, string> = { memory: '512', swap: '512', unprivileged: '1', ...change.set };
   values.rootfs ??= `${storage ?? 'local'}:${defaultRootSize}`;
@@ -171,10 +179,10 @@ function withDefaults(services: GuestServices, { change, storage }: CreateOption
   return values;
 }
 
-/** GiB of a root file system for which nobody gave a size. */
+/** Default size of the root file system. */
 const defaultRootSize = 4;
 
-/** `rootfs=8` is a size alone; the storage comes from the parameter of that name. */
+/** Adds the storage to a size-only value such as `rootfs=8`, using the `storage` parameter. */
 function withStorage(text: string, storage = 'local'): string {
   const value = parseVolume('rootfs', text);
   return /^\d+(\.\d+)?$/.test(value.volume)
@@ -185,7 +193,10 @@ function withStorage(text: string, storage = 'local'): string {
 const withoutVolumes = (values: Record<string, string>): Record<string, string> =>
   Object.fromEntries(Object.entries(values).filter(([key]) => key !== 'rootfs' && !/^mp\d+$/.test(key)));
 
-/** Storages that get new volumes: for the check of rights and of room before the task. */
+/**
+ * Returns the storages on which new volumes will be allocated. Used to check permissions and free space
+ * before the task is created.
+ */
 export function storagesOf(change: ConfigChange, storage: string | undefined): string[] {
   const asked = ['rootfs', ...lxcMountKeys].flatMap((key) => {
     const text =
@@ -198,7 +209,7 @@ export function storagesOf(change: ConfigChange, storage: string | undefined): s
   return [...new Set(asked)];
 }
 
-/** Refuses what is no template before a task is made. */
+/** Throws if the volume is not a container template. Runs before the task is created. */
 export async function demandTemplate(services: GuestServices, volid: string): Promise<void> {
   const volume = await services.storage.info(volid);
   if (volume.content === 'vztmpl') return;

@@ -1,4 +1,4 @@
-/** Removing a container with its volumes. */
+/** Removes a container and its volumes. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -12,12 +12,12 @@ import { containerLock, kill } from './power.ts';
 import { isRunning } from './process.ts';
 
 export interface DestroyOptions {
-  /** Stop it first when it runs. */
+  /** Stop the container first if it is running. */
   readonly force: boolean;
   readonly unreferenced: boolean;
 }
 
-/** What forbids the removal, said before a task starts. */
+/** Throws if the container cannot be removed. Runs before the task is created. */
 export function demandRemovable(services: GuestServices, vmid: number, force: boolean): void {
   const { file } = salvageGuest(services.store, 'lxc', services.settings.node, vmid);
   if (file.properties.protection === '1') {

@@ -1,4 +1,4 @@
-/** All processes of a container held, and let go on, by the kernel's freezer. */
+/** Suspends and resumes containers with the cgroup freezer. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,12 +7,12 @@ import type { GuestServices } from '../../core/guest-services.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { containerLock, demandFree, demandRunning } from './power.ts';
 
-/** Lets a container go on: `{ vmid }`. */
+/** Undo that thaws a container, with arguments `{ vmid }`. */
 export const thawContainerUndo = 'lxc.thaw';
 
 const cgroupOf = ({ settings }: GuestServices, vmid: number) => containerCgroup(vmid, settings.controlGroup);
 
-/** What forbids a suspension, said before a task is made. */
+/** Throws if the container cannot be suspended. Runs before the task is created. */
 export function demandSuspendable(services: GuestServices, vmid: number): void {
   demandFree(services, vmid);
   demandRunning(services, vmid);

@@ -1,4 +1,4 @@
-/** Ending a running container. */
+/** Stops and shuts down containers. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -14,14 +14,13 @@ import { containerCgroup } from '../cgroup.ts';
 import { lxcKind } from '../kind.ts';
 import { initProcess, isRunning, monitorProcess } from './process.ts';
 
-/** How long a killed container may take to go (ms). */
+/** Timeout for a killed container to exit. */
 const killPatience = 15_000;
-/** Exit code of lxc-stop for a container that has ended. */
+/** Exit code of lxc-stop if the container is not running. */
 const notRunning = 2;
-/** Seconds that a container gets to shut down when nothing else is said. */
 const defaultTimeout = 60;
 
-/** Arguments of LXC's tools that name a container of this node. */
+/** Returns the arguments that select a local container in LXC's tools. */
 export const lxcName = (services: GuestServices, vmid: number): string[] => [
   ...['--name', String(vmid)],
   ...['--lxcpath', services.paths.lxcRun],
@@ -34,7 +33,7 @@ export function demandRunning(services: GuestServices, vmid: number): ProcessId 
   return process;
 }
 
-/** One task at a time works on a container. */
+/** Runs `work` while holding the container's guest lock. */
 export function containerLock<T>(
   services: GuestServices,
   vmid: number,
@@ -44,13 +43,16 @@ export function containerLock<T>(
   return guestLock(services, 'lxc', vmid, task, work);
 }
 
-/** The configuration's lock key, checked before an action that a damaged configuration must not hinder. */
+/**
+ * Throws if the config has a `lock` key, unless `skiplock` is set. Parses leniently, so that a damaged config
+ * does not block the action.
+ */
 export function demandFree(services: GuestServices, vmid: number, skiplock = false): void {
   const guest = salvageGuest(services.store, 'lxc', services.settings.node, vmid);
   if (!skiplock) demandUnlocked(guest.file.properties, 'lxc');
 }
 
-/** Kills all its processes. No error when it is not running. */
+/** Kills all processes of the container. Succeeds if it is not running. */
 export async function stopContainer(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   await containerLock(services, vmid, task, async () => {
     if (!isRunning(services.paths, vmid)) {
@@ -62,7 +64,7 @@ export async function stopContainer(services: GuestServices, vmid: number, task:
   });
 }
 
-/** The caller holds the lock. */
+/** Kills the container and cleans up after it. The caller must hold the guest lock. */
 export async function kill(
   services: GuestServices,
   vmid: number,
@@ -72,7 +74,8 @@ export async function kill(
   const init = initProcess(services.paths, vmid);
   const cgroup = containerCgroup(vmid, services.settings.controlGroup);
   if (init && cgroup.frozen()) {
-    // A frozen process does not die before it is thawed; in this order it does nothing more.
+    // A frozen process cannot die until it is thawed. Sending the signal first ensures that it runs no more
+    // code.
     signalProcess(init, 'SIGKILL');
     cgroup.thaw();
   }
@@ -94,12 +97,12 @@ export async function kill(
 }
 
 export interface ShutdownOptions {
-  /** Seconds. */
+  /** Timeout in seconds. */
   readonly timeout?: number | undefined;
   readonly forceStop?: boolean | undefined;
 }
 
-/** Asks init to shut down, by the signal that it understands. */
+/** Shuts the container down by sending its init the appropriate signal. */
 export async function shutdownContainer(
   services: GuestServices,
   vmid: number,
@@ -109,7 +112,7 @@ export async function shutdownContainer(
   await containerLock(services, vmid, task, () => shutDown(services, vmid, options, task));
 }
 
-/** The caller holds the lock. */
+/** Like `shutdownContainer`, but the caller must already hold the guest lock. */
 export async function shutDown(
   services: GuestServices,
   vmid: number,
@@ -128,7 +131,7 @@ export async function shutDown(
     cgroup.thaw();
   }
   const timeout = options.timeout ?? defaultTimeout;
-  // LXC finds out which signal; waiting is ours, so that the task can be stopped.
+  // Let LXC choose the signal, but wait here instead of in lxc-stop, so that the task can be canceled.
   await run('lxc-stop', [...lxcName(services, vmid), '--nokill', '--nowait'], {
     okCodes: [0, notRunning],
     timeout: killPatience,

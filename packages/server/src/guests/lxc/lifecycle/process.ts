@@ -1,4 +1,4 @@
-/** The processes of a container: is it there, who is its init, how it ends, what it leaves behind. */
+/** Finds a container's processes, determines how it exited, and cleans up after it. */
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readTextIfPresent } from '../../../host/files.ts';
@@ -12,11 +12,11 @@ import { removeTap } from '../../../network/tap.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 
-/** Between two looks for strays, and how long they may take to end (ms). */
+/** Interval between scans for orphaned LXC monitor processes. */
 const strayPause = 10;
 const strayPatience = 15_000;
 
-/** LXC's monitor of a running container: it lives as long as the container does. */
+/** Returns the LXC monitor process, which runs as long as the container does. */
 export function monitorProcess(paths: DataPaths, vmid: number): ProcessId | undefined {
   return readPidFile(lxcRunPaths(paths, vmid).pid);
 }
@@ -25,7 +25,7 @@ export function isRunning(paths: DataPaths, vmid: number): boolean {
   return monitorProcess(paths, vmid) !== undefined;
 }
 
-/** The container's init: the only child of its monitor. */
+/** Returns the container's init process, the only child of its LXC monitor. */
 export function initProcess(paths: DataPaths, vmid: number): ProcessId | undefined {
   const monitor = monitorProcess(paths, vmid);
   if (!monitor) return undefined;
@@ -35,12 +35,14 @@ export function initProcess(paths: DataPaths, vmid: number): ProcessId | undefin
   return startTime === undefined ? undefined : { pid, startTime };
 }
 
-/** VMIDs of the containers that run; none where no node has ever been. */
+/**
+ * Returns the VMIDs of the running containers. The list is empty if the node has never run on this machine.
+ */
 export function runningContainers(paths: DataPaths): number[] {
   return existsSync(paths.lxcRun) ? leftovers(paths).filter((vmid) => isRunning(paths, vmid)) : [];
 }
 
-/** VMIDs with a pid file, whether the container lives or not. */
+/** Returns the VMIDs that have a pid file, whether or not the container is still running. */
 export function leftovers(paths: DataPaths): number[] {
   return readdirSync(paths.lxcRun)
     .map((name) => /^(\d+)\.pid$/.exec(name)?.[1])
@@ -48,15 +50,15 @@ export function leftovers(paths: DataPaths): number[] {
     .map(Number);
 }
 
-/** How the container has ended: `reboot` when it wants to be started again. */
+/** Returns how the container last exited. `reboot` means that it must be started again. */
 export function lastEnd(paths: DataPaths, vmid: number): 'stop' | 'reboot' | undefined {
   const text = readTextIfPresent(lxcRunPaths(paths, vmid).ended)?.trim();
   return text === undefined || text === '' ? undefined : text === 'reboot' ? 'reboot' : 'stop';
 }
 
 /**
- * Has an earlier run left something? Its files are the last that a clean-up takes, so that nothing is there without
- * them.
+ * Returns whether an earlier run left anything behind. Cleanup removes the run files last, so their absence
+ * means that it completed.
  */
 export function hasLeftovers(paths: DataPaths, vmid: number): boolean {
   const { folder, ended, pid, hook } = lxcRunPaths(paths, vmid);
@@ -68,7 +70,7 @@ const netDevicesOf = (vmid: number): string[] => {
   return readdirSync('/sys/class/net').filter((name) => netDevice.test(name));
 };
 
-/** Removes what a dead container leaves: network devices, firewall, control groups, LXC's files. Safe to repeat. */
+/** Removes a dead container's network devices, firewall state, cgroups and LXC files. Idempotent. */
 export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid: number): Promise<void> {
   const run = lxcRunPaths(paths, vmid);
   for (const name of netDevicesOf(vmid)) await removeTap(name, paths.root);
@@ -79,15 +81,16 @@ export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid:
 }
 
 /**
- * Ends a start that no pid file names: the process that began it was killed before writing that. LXC forks twice on its
- * way, so that a process may come behind a look at all of them: only the second look in vain counts.
+ * Kills the processes of a start whose worker died before it wrote the pid file. LXC forks twice during
+ * startup, so a single scan of /proc can miss a process. The loop therefore stops only after two consecutive
+ * empty scans.
  */
 export async function endOrphanedMonitor(paths: DataPaths, vmid: number): Promise<void> {
   if (isRunning(paths, vmid)) return;
   const end = performance.now() + strayPatience;
   for (let inVain = 0; inVain < 2 && performance.now() < end; ) {
     const strays = strayMonitors(paths, vmid);
-    // Its init goes with it: LXC asks the kernel for that.
+    // This also kills the container's init, because LXC sets a parent-death signal on it.
     for (const stray of strays) signalProcess(stray, 'SIGKILL');
     for (const stray of strays) await waitForExit(stray, 5000);
     inVain = strays.length === 0 ? inVain + 1 : 0;
@@ -105,8 +108,9 @@ function strayMonitors(paths: DataPaths, vmid: number): ProcessId[] {
 }
 
 /**
- * LXC calls its monitors `[lxc monitor] <folder> <name>`. Until then it is `lxc-start --name <name> --lxcpath
- * <folder>`, and before that the shell that becomes it, with the same words behind its own (guests/lxc/volumes/mount-namespace.ts).
+ * Returns whether a process is, or is about to become, the container's LXC monitor. Its title is
+ * `[lxc monitor] <folder> <name>`. Earlier in the start, it is `lxc-start --name <name> --lxcpath <folder>`,
+ * and before that, a shell with the same words in its arguments (guests/lxc/volumes/mount-namespace.ts).
  */
 function isMonitorOf(pid: number, paths: DataPaths, vmid: number): boolean {
   const [program = '', ...rest] = commandLine(pid);
@@ -119,7 +123,10 @@ function isMonitorOf(pid: number, paths: DataPaths, vmid: number): boolean {
   );
 }
 
-/** The errors that LXC wrote behind byte `from` of its log, for an error; without what follows from the first. */
+/**
+ * Returns the first errors in the LXC log after byte offset `from`, for use in an error message. Later errors
+ * are omitted because they follow from the first.
+ */
 export function lastWords(paths: DataPaths, vmid: number, from: number): string {
   const errors = readTail(lxcRunPaths(paths, vmid).log, from)
     .split('\n')

@@ -1,4 +1,4 @@
-/** From a container's configuration to what the set-up of its tree wants to know. */
+/** Translates a container config into options for the in-container setup and runs it. */
 
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
@@ -9,19 +9,22 @@ import { type SetUpOptions, setUpContainer } from '../setup/setup.ts';
 
 export interface SetUpInside {
   readonly vmid: number;
-  /** Where its root file system is mounted. */
+  /** Mount point of the container's root file system. */
   readonly root: string;
   readonly ids: readonly IdRange[];
   readonly config: LxcConfig;
   readonly password?: string | undefined;
   readonly sshKeys?: string | undefined;
-  /** How it has come to be, when that was just now. */
+  /** Set if the container has just been created or cloned. */
   readonly made?: SetUpOptions['made'];
   readonly log: (line: AnyText) => void;
   readonly onNoLogin?: SetUpOptions['onNoLogin'];
 }
 
-/** Host name, name servers, network, terminals; see guests/lxc/setup/setup.ts. */
+/**
+ * Configures the host name, name servers, network and terminals in the container. See
+ * guests/lxc/setup/setup.ts.
+ */
 export async function setUpInside(options: SetUpInside): Promise<void> {
   const { vmid, root, ids, config, password, sshKeys, made, log, onNoLogin } = options;
   const nets = lxcNetKeys.flatMap((key) => {
@@ -44,7 +47,7 @@ export async function setUpInside(options: SetUpInside): Promise<void> {
   });
 }
 
-/** Without the keys that have no value. */
+/** Returns the object without its undefined values. */
 function present<T extends Record<string, unknown>>(
   values: T,
 ): { [K in keyof T]?: Exclude<T[K], undefined> } {

@@ -1,4 +1,7 @@
-/** What a start makes on the node: volumes mounted in the container's namespace, network devices, rules. */
+/**
+ * Prepares the host for a container start: mounts volumes in the container's namespace and creates network
+ * devices and access rules.
+ */
 
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -30,7 +33,7 @@ export interface ContainerStart {
   readonly namespace: MountNamespace;
 }
 
-/** Mounts the root file system; returns its path as the node reaches it. */
+/** Mounts the root file system and returns its host-accessible path. */
 export async function mountRoot({ services, config, ids, namespace }: ContainerStart): Promise<string> {
   if (config.rootfs === undefined) {
     throw new RyokanError('state', msg('lxc.noRootfs')`The container has no root file system (rootfs).`);
@@ -42,7 +45,7 @@ export async function mountRoot({ services, config, ids, namespace }: ContainerS
   return namespace.path(target);
 }
 
-/** Everything beyond the root file system. */
+/** Prepares all host resources other than the root file system. */
 export async function gatherHost(start: ContainerStart): Promise<LxcHost> {
   const { services, vmid, config, ids } = start;
   const { seccomp } = lxcRunPaths(services.paths, vmid);
@@ -81,7 +84,7 @@ async function mountPoints({ services, config, ids, namespace }: ContainerStart)
     const text = config[key];
     return text === undefined ? [] : [{ key, value: parseVolume(key, text) }];
   });
-  // A mount point below another one has to be mounted behind it.
+  // A nested mount point must be mounted after its parent.
   for (const { key, value } of values.sort((a, b) => depth(a) - depth(b))) {
     const source = namespace.folder(key);
     await namespace.mount(await mountArguments({ services }, key, value, source));
@@ -104,8 +107,8 @@ async function mountPoints({ services, config, ids, namespace }: ContainerStart)
 }
 
 /**
- * Devices of the node: nodes of their own on the container's stage, with the owner that the configuration names, so
- * that the node's own device keeps its rights.
+ * Passes host devices through. Creates separate device nodes with the configured owner in the staging
+ * directory, so that the permissions of the host's device nodes stay unchanged.
  */
 async function passDevices({
   config,
@@ -140,7 +143,7 @@ async function passDevices({
   return { mounts, rules };
 }
 
-/** Major and minor number of a device in the form of stat(2) on Linux. */
+/** Decodes the major and minor numbers from a Linux stat(2) `st_rdev` value. */
 function deviceNumbers(rdev: number): [number, number] {
   const value = BigInt(rdev);
   const major = ((value >> 8n) & 0xfffn) | ((value >> 32n) & 0xfffff000n);
@@ -148,7 +151,10 @@ function deviceNumbers(rdev: number): [number, number] {
   return [Number(major), Number(minor)];
 }
 
-/** CPUs for a container of so many cores: those of neighbours differ, so that they do not all sit on the first ones. */
+/**
+ * Returns the cpuset for a container with this many cores. The offset depends on the VMID, so that containers
+ * do not all share the first CPUs.
+ */
 export function chosenCpus(
   cores: number | undefined,
   vmid: number,
@@ -160,7 +166,10 @@ export function chosenCpus(
   return chosen.sort((a, b) => a - b).join(',');
 }
 
-/** What a running lxcfs (guests/lxc/lxcfs.ts) offers: /proc files, and CPUs in /sys. */
+/**
+ * Returns the files that a running lxcfs (guests/lxc/lxcfs.ts) provides: /proc files and the CPU list in
+ * /sys.
+ */
 function lxcfsFiles(): string[] {
   const proc = join(lxcfsRoot, 'proc');
   if (!existsSync(proc)) return [];

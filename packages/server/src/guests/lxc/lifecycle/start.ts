@@ -1,4 +1,7 @@
-/** Starting a container: mount its volumes in a namespace of their own, set it up inside, let LXC run it there. */
+/**
+ * Starts a container: mounts its volumes in a private namespace, runs the setup in its root file system, and
+ * launches LXC in that namespace.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -32,11 +35,14 @@ import { type ContainerStart, gatherHost, mountRoot } from './start-host.ts';
 export interface StartOptions {
   readonly skiplock?: boolean | undefined;
   readonly debug?: boolean | undefined;
-  /** A person has confirmed that the container runs nowhere else, see guests/core/start-without-quorum.ts. */
+  /**
+   * The user has confirmed that the container is not running on another node. See
+   * guests/core/start-without-quorum.ts.
+   */
   readonly withoutQuorum?: boolean | undefined;
 }
 
-/** The caller holds the container's lock. Rejects when it runs already. */
+/** Starts the container. Rejects if it is already running. The caller must hold the container's lock. */
 export async function startContainer(
   services: GuestServices,
   vmid: number,
@@ -47,7 +53,7 @@ export async function startContainer(
   await demandOnlyCopy(services, lxcKind, vmid, options.withoutQuorum === true);
   await adoptReplica(services, vmid, context);
   const config = await configForStart(services, vmid, options, context);
-  // What an earlier run left when the machine or the daemon went down.
+  // Clean up after an earlier run that ended while the machine or the daemon was down.
   if (hasLeftovers(services.paths, vmid)) await guestEnded(services, lxcKind, vmid, context);
   await preStart(services, vmid, context);
   context.undo('lxc.clean-up', { vmid });
@@ -78,7 +84,7 @@ export async function startContainer(
   await postStart(services, vmid, context);
 }
 
-/** What forbids a start, said before a task is made. */
+/** Throws if the container cannot be started. Runs before the task is created. */
 export function demandStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   if (file.properties.template === '1') {
@@ -95,12 +101,15 @@ export function demandStartable(services: GuestServices, vmid: number, skiplock:
     throw new RyokanError('state', msg('lxc.alreadyRunning')`CT ${vmid} already running`);
 }
 
-/** A task that ends it holds its lock: a start behind that waits for it. */
+/**
+ * Returns whether a stop or shutdown task holds the container's lock. A start then waits for that task
+ * instead of failing.
+ */
 function isBeingStopped(services: GuestServices, vmid: number): boolean {
   return /:vz(?:stop|shutdown):/.test(services.locks.holder(`lxc-${vmid}`) ?? '');
 }
 
-/** The configuration with pending changes carried out and stored. */
+/** Applies and stores the pending changes, and returns the resulting config. */
 async function configForStart(
   services: GuestServices,
   vmid: number,
@@ -123,7 +132,7 @@ async function configForStart(
   return options.debug ? { ...config, debug: true } : config;
 }
 
-/** What the container has to do without, or what its owner should know. */
+/** Returns task log messages about unavailable features and security caveats. */
 function notes(config: LxcConfig, host: LxcHost): AnyText[] {
   return [
     ...(host.ids.length > 0
@@ -160,7 +169,10 @@ function notes(config: LxcConfig, host: LxcHost): AnyText[] {
   ];
 }
 
-/** LXC in the background: it returns when the container's init runs, or with an error. */
+/**
+ * Returns the lxc-start command line. It daemonizes, and exits once the container's init is running or the
+ * start has failed.
+ */
 function lxcCommand(services: GuestServices, vmid: number, config: LxcConfig): string[] {
   const run = lxcRunPaths(services.paths, vmid);
   return [

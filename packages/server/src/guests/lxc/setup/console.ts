@@ -1,12 +1,12 @@
-/** Logins on the container's terminals, for the console of the product. */
+/** Configures login prompts on the container's terminals, for Ryokan's console. */
 import type { SetupFiles } from './setup-files.ts';
 import type { Step } from './step.ts';
 
-/** Terminals that a container can have, option `tty`. */
+/** Maximum value of the `tty` option. */
 const mostTerminals = 6;
 
 export const consoleLogins: Step = ({ files, config, ostype }) => {
-  // NixOS builds its units itself.
+  // NixOS generates its own systemd units.
   if (ostype === 'nixos') return;
   const count = Math.min(config.tty ?? 2, mostTerminals);
   if (unitFolder(files) !== undefined) systemdLogins(files, unitFolder(files) ?? '', count);
@@ -32,8 +32,9 @@ UtmpIdentifier=tty%I
 `;
 
 /**
- * systemd starts a login on /dev/console by itself, systemd-getty-generator(8). For the others there is its unit
- * container-getty@, which is made for terminals of another kind and so is told to take ours.
+ * Enables logins on the ttys under systemd, which already starts one on /dev/console
+ * (systemd-getty-generator(8)). The container-getty@ unit targets a different kind of terminal, so an
+ * override points it at LXC's ttys.
  */
 function systemdLogins(files: SetupFiles, folder: string, count: number): void {
   files.write('/etc/systemd/system/container-getty@.service.d/terminals.conf', unitOverride);
@@ -46,7 +47,10 @@ function systemdLogins(files: SetupFiles, folder: string, count: number): void {
 
 const off = '#no-terminal# ';
 
-/** inittab(5) of sysvinit and busybox: a login on a terminal that is not there fails and begins again for ever. */
+/**
+ * Updates the inittab(5) of sysvinit or busybox. Logins on terminals that do not exist are commented out,
+ * because they would fail and respawn forever.
+ */
 export function inittabText(text: string, count: number, console: boolean): string {
   const lines = text.split(/(?<=\n)/).map((line) => {
     const bare = line.startsWith(off) ? line.slice(off.length) : line;

@@ -1,26 +1,26 @@
-/** Which system stands in a tree. */
+/** Detects the operating system in a container's root file system. */
 import type { ContainerTree } from './tree.ts';
 
-/** Values of the option `ostype`. */
+/** Values of the `ostype` option. */
 export const osTypes = [
   ...(['debian', 'devuan', 'ubuntu', 'centos', 'fedora', 'opensuse'] as const),
   ...(['archlinux', 'alpine', 'gentoo', 'nixos', 'unmanaged'] as const),
 ] as const;
 export type OsType = (typeof osTypes)[number];
 
-/** Values of the option `arch`. */
+/** Values of the `arch` option. */
 export type Architecture = 'amd64' | 'i386' | 'arm64' | 'armhf' | 'riscv32' | 'riscv64';
 
 export interface FoundSystem {
-  /** `unmanaged` for what is not known. */
+  /** `unmanaged` if the system is not recognized. */
   readonly ostype: OsType;
   /** VERSION_ID of os-release(5). */
   readonly version?: string;
-  /** Absent when no program was found. */
+  /** Undefined if no executable was found to detect it from. */
   readonly arch?: Architecture;
 }
 
-/** By ID of os-release(5), and by what ID_LIKE may say. */
+/** Maps the ID and ID_LIKE values of os-release(5) to `ostype`. */
 const ostypeById: Readonly<Record<string, OsType>> = {
   debian: 'debian',
   devuan: 'devuan',
@@ -45,7 +45,7 @@ const ostypeById: Readonly<Record<string, OsType>> = {
   nixos: 'nixos',
 };
 
-/** Where there is no os-release. */
+/** Fallback marker files for systems that os-release does not identify. */
 const ostypeByFile: readonly (readonly [string, OsType])[] = [
   ['/etc/devuan_version', 'devuan'],
   ['/etc/debian_version', 'debian'],
@@ -67,7 +67,7 @@ export function detectSystem(tree: ContainerTree): FoundSystem {
   return { ostype, ...(version ? { version } : {}), ...(arch ? { arch } : {}) };
 }
 
-/** os-release(5): shell assignments without expansion. */
+/** Parses os-release(5), which consists of shell assignments without expansion. */
 function readRelease(text: string): Map<string, string> {
   return new Map(
     [...text.matchAll(/^([A-Z_]+)=(?:"([^"\n]*)"|'([^'\n]*)'|([^\n]*))$/gm)].map(
@@ -76,7 +76,7 @@ function readRelease(text: string): Map<string, string> {
   );
 }
 
-/** e_machine of elf(5), with 4 for 64 bits and so on: class and machine. */
+/** Architectures by `<class>:<e_machine>` of the elf(5) header. Class 1 is 32-bit and class 2 is 64-bit. */
 const machines: Readonly<Record<string, Architecture>> = {
   '2:62': 'amd64',
   '1:3': 'i386',
@@ -86,7 +86,7 @@ const machines: Readonly<Record<string, Architecture>> = {
   '2:243': 'riscv64',
 };
 
-/** From the header of a program that nearly every system has. */
+/** Detects the architecture from the ELF header of a common executable. */
 function architecture(tree: ContainerTree): Architecture | undefined {
   for (const path of ['/bin/sh', '/sbin/init', '/usr/bin/env', '/lib/systemd/systemd']) {
     const header = tree.readStart(path, 20);

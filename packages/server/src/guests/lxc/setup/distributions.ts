@@ -1,4 +1,4 @@
-/** What is done in each distribution. */
+/** Selects the setup steps for each distribution. */
 import { consoleLogins } from './console.ts';
 import type { OsType } from './detect.ts';
 import { hostnameFile, hostsFile, resolvConf, timezone } from './names.ts';
@@ -11,13 +11,16 @@ import { wicked } from './network/wicked.ts';
 import type { Step } from './step.ts';
 import type { ContainerTree } from './tree.ts';
 
-/** The steps for a system, in order; empty for `unmanaged`. */
+/** Returns the setup steps in order. `unmanaged` systems have none. */
 export function distributionOf(ostype: OsType, tree: ContainerTree): readonly Step[] {
   if (ostype === 'unmanaged') return [];
   return [hostnameFile, hostsFile, resolvConf, timezone, networkOf(ostype, tree), consoleLogins];
 }
 
-/** Distributions have changed their mind over the years: what is installed counts. */
+/**
+ * Picks the network step based on the installed software, because distributions have changed their network
+ * stacks between releases.
+ */
 function networkOf(ostype: OsType, tree: ContainerTree): Step {
   const has = (...paths: string[]) => paths.some((path) => tree.kind(path) !== undefined);
   const manager = has('/usr/sbin/NetworkManager', '/usr/bin/NetworkManager');

@@ -1,4 +1,6 @@
-/** Logins to a new container: root's password and SSH keys; and an identity that no other container has. */
+/**
+ * Sets root's password and SSH keys in a new container, and gives it a unique machine ID and SSH host keys.
+ */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -20,14 +22,14 @@ export async function setUpLogin(files: SetupFiles, options: SetUpOptions): Prom
   if (!hasLogin(files)) options.onNoLogin?.();
 }
 
-/** Can root log in? By a password that is not locked (shadow(5)), or by a key. */
+/** Returns whether root can log in, either with an unlocked password (shadow(5)) or with an SSH key. */
 function hasLogin(files: SetupFiles): boolean {
   const hash = /^root:([^:\n]*)/m.exec(files.tree.read('/etc/shadow') ?? '')?.[1];
   const keys = files.tree.read(`${rootHome(files)}/.ssh/authorized_keys`) ?? '';
   return (hash !== undefined && !/^[*!]/.test(hash)) || /^[^#\s]/m.test(keys);
 }
 
-/** Sets the hash in /etc/shadow, shadow(5), and the day of its change. */
+/** Sets root's password hash and last-change date in /etc/shadow. See shadow(5). */
 async function setRootPassword(files: SetupFiles, password: string): Promise<void> {
   if (/[\n\0]/.test(password))
     throw new ParameterError({
@@ -44,13 +46,13 @@ async function setRootPassword(files: SetupFiles, password: string): Promise<voi
   files.edit('/etc/shadow', change, { mode: 0o640 });
 }
 
-/** Home directory of root in passwd(5): not every system has it at /root. */
+/** Returns root's home directory from passwd(5), because it is not always /root. */
 function rootHome(files: SetupFiles): string {
   const home = /^root:(?:[^:\n]*:){4}([^:\n]*)/m.exec(files.tree.read('/etc/passwd') ?? '')?.[1];
   return home?.startsWith('/') ? resolve(home) : '/root';
 }
 
-/** Adds those that are not there yet to root's authorized_keys, sshd(8). */
+/** Appends the keys that are not already in root's authorized_keys. See sshd(8). */
 function addSshKeys(files: SetupFiles, keys: string): void {
   const wanted = keys.split('\n').map((line) => line.trim());
   const home = rootHome(files);
@@ -65,19 +67,25 @@ function addSshKeys(files: SetupFiles, keys: string): void {
   files.edit(`${home}/.ssh/authorized_keys`, change, { mode: 0o600 });
 }
 
-/** An empty file makes systemd choose an id at the next start, machine-id(5); D-Bus then takes that one. */
+/**
+ * Empties /etc/machine-id so that systemd generates a new ID at the next boot (machine-id(5)). D-Bus then
+ * uses the same ID.
+ */
 function clearMachineId(files: SetupFiles): void {
   if (files.tree.read('/etc/machine-id')) files.write('/etc/machine-id', '');
   if (files.tree.kind('/var/lib/dbus/machine-id', false) === 'file') files.remove('/var/lib/dbus/machine-id');
 }
 
 const keyTypes = ['rsa', 'ecdsa', 'ed25519'] as const;
-/** What a system without keys gets: one of RSA takes longer than all the rest of the set-up, and nobody needs it. */
+/**
+ * Host key types for a system that has no keys. RSA is omitted because it is not needed and takes longer to
+ * generate than the entire rest of the setup.
+ */
 const newKeyTypes = ['ecdsa', 'ed25519'] as const;
 
 /**
- * Templates bring host keys that everybody knows who has the template, or none, without which the server does not
- * start.
+ * Generates new SSH host keys. Keys shipped in a template are known to everyone who has the template, and
+ * sshd does not start without any.
  */
 async function renewHostKeys(files: SetupFiles, name: string): Promise<void> {
   const path = (type: string) => `/etc/ssh/ssh_host_${type}_key`;

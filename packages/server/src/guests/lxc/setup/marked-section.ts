@@ -1,20 +1,23 @@
-/** Sections that the product keeps in a person's file, between the lines that Proxmox VE uses. */
+/**
+ * Edits the section that Ryokan manages inside a user's file. The section uses the same marker lines as
+ * Proxmox VE.
+ */
 
 const begin = '# --- BEGIN PVE ---';
 const end = '# --- END PVE ---';
 
-/** The text without the section, in two parts: before it and after it; undefined when there is none. */
+/** Returns the text before and after the section, or undefined if there is no section. */
 function split(text: string): { readonly before: string; readonly after: string } | undefined {
   const lines = text.split(/(?<=\n)/);
   const from = lines.findIndex((line) => line.trimEnd() === begin);
   if (from < 0) return undefined;
   const length = lines.slice(from).findIndex((line) => line.trimEnd() === end);
-  // A person who removed the last line has not given us the rest of the file.
+  // If the user deleted the end marker, do not treat the rest of the file as part of the section.
   const to = length < 0 ? from : from + length;
   return { before: lines.slice(0, from).join(''), after: lines.slice(to + 1).join('') };
 }
 
-/** The lines between the marks; undefined when there is no section. */
+/** Returns the lines between the markers, or undefined if there is no section. */
 export function section(text: string): string | undefined {
   const parts = split(text);
   if (!parts) return undefined;
@@ -25,13 +28,13 @@ export function section(text: string): string | undefined {
     .join('');
 }
 
-/** The text without the section. */
+/** Returns the text without the section. */
 export function outsideSection(text: string): string {
   const parts = split(text);
   return parts ? parts.before + parts.after : text;
 }
 
-/** Changes what stands before and after the section. */
+/** Applies `change` to the text before and after the section. */
 export function aroundSection(text: string, change: (part: string) => string): string {
   const parts = split(text);
   if (!parts) return change(text);
@@ -39,7 +42,10 @@ export function aroundSection(text: string, change: (part: string) => string): s
   return change(parts.before) + inner + change(parts.after);
 }
 
-/** Puts `content` (lines, each with its end) into the section, which stays where it is; a new one goes to `place`. */
+/**
+ * Replaces the section's content in place, or adds a new section at `place`. `content` must consist of
+ * newline-terminated lines.
+ */
 export function withSection(text: string, content: string, place: 'top' | 'bottom'): string {
   const block = content === '' ? '' : `${begin}\n${content}${end}\n`;
   const parts = split(text);

@@ -1,4 +1,4 @@
-/** Host name, name servers and time zone, which most systems keep in the same places. */
+/** Sets the host name, name servers and time zone, which most distributions store in the same files. */
 
 import { realpathSync } from 'node:fs';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -9,10 +9,10 @@ import { aroundSection, outsideSection, withSection } from './marked-section.ts'
 import type { ContainerSetup } from './setup.ts';
 import type { Step } from './step.ts';
 
-/** The first label of the host name, which the kernel and hostname(5) have. */
+/** Returns the first label of the host name, as used by the kernel and hostname(5). */
 export const shortName = ({ hostname }: ContainerSetup): string => hostname.split('.')[0] || 'localhost';
 
-/** DNS servers and search domains: the container's own settings, else those of the node. */
+/** Returns the container's DNS servers and search domains, each defaulting to those of the node. */
 export function nameServiceOf({ nameserver, searchdomain }: ContainerSetup): NameService {
   const node = nodeNameService();
   return {
@@ -21,14 +21,17 @@ export function nameServiceOf({ nameserver, searchdomain }: ContainerSetup): Nam
   };
 }
 
-/** Every name by which the container finds itself, the full ones first. */
+/** Returns all names of the container, fully qualified names first. */
 function hostNames(config: ContainerSetup): string[] {
   const { hostname } = config;
   if (hostname.includes('.')) return [hostname, shortName(config)];
   return [...nameServiceOf(config).search.map((domain) => `${hostname}.${domain}`), shortName(config)];
 }
 
-/** /etc/hostname, hostname(5). The Red Hat family stores the full name there, the others its first label. */
+/**
+ * Writes /etc/hostname (hostname(5)). The Red Hat family stores the full name there, and other distributions
+ * only the first label.
+ */
 export const hostnameFile: Step = ({ files, config, ostype }) => {
   const full = ostype === 'centos' || ostype === 'fedora';
   files.write('/etc/hostname', `${full ? config.hostname : shortName(config)}\n`);
@@ -37,7 +40,7 @@ export const hostnameFile: Step = ({ files, config, ostype }) => {
   }
 };
 
-/** Sets a variable of a shell file, in its place when it is there already. */
+/** Sets a variable in a shell file, replacing an existing assignment in place. */
 export function withVariable(text: string, name: string, value: string): string {
   const line = new RegExp(`^${name}=.*$`, 'm');
   if (line.test(text)) return text.replace(line, () => `${name}=${value}`);
@@ -45,9 +48,9 @@ export function withVariable(text: string, name: string, value: string): string 
 }
 
 /**
- * /etc/hosts, hosts(5): the container resolves its own name to the static address of its first network device.
- * `localhost` belongs to our section unless somebody defined it outside: Proxmox VE stores it there, too, so that a
- * container from there has it nowhere else.
+ * Updates /etc/hosts (hosts(5)) so that the container's name resolves to the static address of its first
+ * network device. `localhost` goes into the managed section unless it is defined outside. Proxmox VE also
+ * puts it there, so an imported container has no other `localhost` entry.
  */
 export const hostsFile: Step = ({ files, config }) => {
   const [first] = config.nets;
@@ -67,7 +70,7 @@ export const hostsFile: Step = ({ files, config }) => {
   });
 };
 
-/** /etc/resolv.conf, resolv.conf(5). */
+/** Updates /etc/resolv.conf. See resolv.conf(5). */
 export const resolvConf: Step = ({ files, config }) => {
   const own = config.nameserver !== undefined || config.searchdomain !== undefined;
   const { servers, search } = nameServiceOf(config);
@@ -77,8 +80,9 @@ export const resolvConf: Step = ({ files, config }) => {
   ].join('');
   const path = '/etc/resolv.conf';
   if (files.tree.kind(path, false) === 'link') {
-    // A link into /run belongs to a resolver in the container. It uses the servers that DHCP or routers announce, so it
-    // stays unless nothing announces any, or the configuration names some.
+    // A symlink into /run belongs to a resolver in the container, which uses the servers announced by DHCP or
+    // routers. Keep the symlink, unless no servers are announced or the container config has its own DNS
+    // settings.
     const announced =
       config.nets.length === 0 ||
       config.nets.some(({ ip, ip6 }) => ip === 'dhcp' || /^(dhcp|auto)$/.test(ip6 ?? ''));
@@ -89,13 +93,16 @@ export const resolvConf: Step = ({ files, config }) => {
   files.setSection(path, content, 'top');
 };
 
-/** The template's own servers go: resolv.conf(5) asks in order, and the first three only. */
+/**
+ * Removes the template's DNS settings, because the resolver tries servers in order and uses only the first
+ * three (resolv.conf(5)).
+ */
 const withoutSettings = (text: string): string =>
   aroundSection(text, (part) => part.replace(/^[ \t]*(nameserver|search|domain)\b.*\n?/gm, ''));
 
 const zones = '/usr/share/zoneinfo';
 
-/** /etc/localtime, localtime(5), and Debian's /etc/timezone where there is one. */
+/** Sets /etc/localtime (localtime(5)), and Debian's /etc/timezone if it exists. */
 export const timezone: Step = ({ files, config, log }) => {
   if (config.timezone === undefined) return;
   const zone = config.timezone === 'host' ? hostZone() : config.timezone;

@@ -1,4 +1,7 @@
-/** The tree for the steps of the set-up: leaves alone what the container's owner wants to keep. */
+/**
+ * File access for the setup steps. Skips files that the container's owner has marked with a `.pve-ignore`
+ * file.
+ */
 
 import { posix } from 'node:path';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -11,7 +14,9 @@ export class SetupFiles {
     private readonly log: (line: AnyText) => void,
   ) {}
 
-  /** `/etc/.pve-ignore.hosts` keeps /etc/hosts. */
+  /**
+   * Returns whether the file is marked as ignored. For example, `/etc/.pve-ignore.hosts` protects /etc/hosts.
+   */
   isIgnored(path: string): boolean {
     return (
       this.tree.kind(posix.join(posix.dirname(path), `.pve-ignore.${posix.basename(path)}`), false) !==
@@ -19,7 +24,7 @@ export class SetupFiles {
     );
   }
 
-  /** Makes the file have this text. */
+  /** Writes the file, unless it is ignored. */
   write(path: string, text: string, options: WriteOptions = {}): void {
     if (this.isIgnored(path))
       this.log(
@@ -28,7 +33,7 @@ export class SetupFiles {
     else this.tree.write(path, text, options);
   }
 
-  /** Changes the text of a file; that of a missing one is empty. */
+  /** Applies `change` to the file's content. A missing file is treated as empty. */
   edit(path: string, change: (text: string) => string, options: WriteOptions = {}): void {
     if (this.isIgnored(path)) return;
     const before = this.tree.read(path);
@@ -36,7 +41,7 @@ export class SetupFiles {
     if (after !== (before ?? '')) this.tree.write(path, after, options);
   }
 
-  /** Sets the section of the product in a file. */
+  /** Sets the content of the managed section in a file. */
   setSection(path: string, content: string, place: 'top' | 'bottom', options: WriteOptions = {}): void {
     this.edit(path, (text) => withSection(text, content, place), options);
   }

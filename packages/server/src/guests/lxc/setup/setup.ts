@@ -1,7 +1,8 @@
 /**
- * Writes what a container's configuration says into its tree, as its distribution wants it: host name, name servers,
- * network, logins, time zone, consoles. On creation and before every start; a file that is right already is not
- * touched, and `.pve-ignore.<file>` beside a file keeps it as it is.
+ * Applies a container's config to its root file system in the format of its distribution: host name, name
+ * servers, network, logins, time zone and consoles. Runs at creation and before every start. Files that are
+ * already correct are not rewritten, and a `.pve-ignore.<file>` marker next to a file protects it from
+ * changes.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { IdRange } from '../../../host/process/user-namespace.ts';
@@ -13,53 +14,56 @@ import { ContainerTree } from './tree.ts';
 
 /** One network device of the container. */
 export interface ContainerNet {
-  /** Name inside: `eth0`. */
+  /** Interface name inside the container, such as `eth0`. */
   readonly name: string;
-  /** `a.b.c.d/n`, `dhcp` or `manual`; absent counts as manual. */
+  /** `a.b.c.d/n`, `dhcp` or `manual`. Defaults to `manual`. */
   readonly ip?: string;
   readonly gw?: string;
-  /** `…/n`, `auto`, `dhcp` or `manual`; absent counts as manual. */
+  /** An address with prefix length, `auto`, `dhcp` or `manual`. Defaults to `manual`. */
   readonly ip6?: string;
   readonly gw6?: string;
 }
 
-/** What the set-up needs to know of a container's configuration. */
+/** The parts of a container config that the setup uses. */
 export interface ContainerSetup {
   readonly hostname: string;
   readonly nets: readonly ContainerNet[];
-  /** IP addresses, separated by blanks; without both this and `searchdomain` those of the host are taken. */
+  /** Space-separated IP addresses. This and `searchdomain` each default to the host's setting. */
   readonly nameserver?: string;
   readonly searchdomain?: string;
-  /** `Europe/Berlin`, or `host` for that of the host. */
+  /** Time zone such as `Europe/Berlin`, or `host` to use the host's time zone. */
   readonly timezone?: string;
-  /** Absent: found out from the tree. */
+  /** Detected from the root file system if omitted. */
   readonly ostype?: OsType;
-  /** Terminals with a login (0..6), default 2. */
+  /** Number of terminals with a login prompt (0 to 6). Defaults to 2. */
   readonly tty?: number;
-  /** Does it have /dev/console? Default true. */
+  /** Whether the container has /dev/console. Defaults to true. */
   readonly console?: boolean;
 }
 
 export interface SetUpOptions {
-  /** The container's tree, mounted; the container is not running. */
+  /** Mount point of the container's root file system. The container must be stopped. */
   readonly root: string;
   readonly ids: readonly IdRange[];
   readonly config: ContainerSetup;
-  /** Of root, in clear text; only its hash goes into the container. */
+  /** Root password in clear text. Only its hash is written to the container. */
   readonly password?: string;
-  /** Lines of an authorized_keys file, added to those of root. */
+  /** Lines to add to root's authorized_keys file. */
   readonly sshKeys?: string;
   /**
-   * The container has just been made of a template, or of another container: it also gets an identity of its own. The
-   * SSH host keys of a clone stay, since it may take the place of its original.
+   * Set if the container has just been created from a template or cloned, so that it gets its own identity. A
+   * clone keeps its SSH host keys, because it may be replacing the original.
    */
   readonly made?: 'new' | 'clone';
   readonly log: (line: AnyText) => void;
-  /** Called for a new container whose root has neither a password nor a key. */
+  /** Called for a new container whose root user has neither a password nor an SSH key. */
   readonly onNoLogin?: () => void;
 }
 
-/** Rejects with RyokanError when something in the tree stands in the way. */
+/**
+ * Runs the setup. Rejects with RyokanError if something in the root file system prevents a file from being
+ * written.
+ */
 export async function setUpContainer(options: SetUpOptions): Promise<void> {
   const { root, ids, config, made, log } = options;
   const tree = new ContainerTree(root, ids);
@@ -72,8 +76,9 @@ export async function setUpContainer(options: SetUpOptions): Promise<void> {
 }
 
 /**
- * It is not known where an unknown system keeps its accounts. This is not a warning of the task: clients such as
- * Ansible's module give a password to every container, and wait for a task that ends with OK.
+ * Logs that the password and SSH keys were not set, because an unrecognized system may store its accounts
+ * anywhere. This must not be a task warning: clients such as the Ansible module pass a password for every
+ * container and wait for the task to end with OK.
  */
 function tellOfLogin({ password, sshKeys, log }: SetUpOptions): void {
   if (password === undefined && sshKeys === undefined) return;

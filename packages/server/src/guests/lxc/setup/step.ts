@@ -1,4 +1,4 @@
-/** What each step of the set-up gets. */
+/** Context passed to each setup step. */
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { OsType } from './detect.ts';
 import type { ContainerSetup } from './setup.ts';
@@ -8,7 +8,7 @@ export interface StepContext {
   readonly files: SetupFiles;
   readonly config: ContainerSetup;
   readonly ostype: OsType;
-  /** The container is new. */
+  /** True for a newly created container. */
   readonly first: boolean;
   readonly log: (line: AnyText) => void;
 }

@@ -1,11 +1,13 @@
 /**
- * A container's tree as its own root sees it: every path begins there and every symbolic link is resolved there, as
- * openat2(2) does with RESOLVE_IN_ROOT, which Node.js does not have. The tree belongs to root in the
- * container, who may have put links, devices or pipes anywhere in it. So each step opens one name in a folder that is
- * open already (`/proc/self/fd/N/name`) and never follows a link by itself; nothing here can reach anything outside.
- * Only for containers that are not running. Reasons in docs/decisions/0012-container-trees.md.
+ * Confined access to a container's file system. Paths and symlinks are resolved relative to the container's
+ * root, like openat2(2) with RESOLVE_IN_ROOT, which Node.js lacks.
  *
- * Calls are synchronous: a task writes a few small files on a disk that it has just mounted.
+ * The tree is untrusted: the container's root user may have placed symlinks, devices or pipes anywhere in it.
+ * Each step therefore opens a single name in an already open directory (`/proc/self/fd/N/name`) and never
+ * follows a symlink implicitly, so no operation can escape the tree. Use this only for stopped containers.
+ * See docs/decisions/0012-container-trees.md.
+ *
+ * Calls are synchronous, because a task only writes a few small files to a disk that it has just mounted.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -33,26 +35,32 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
 import { type IdRange, type Owner, rootOwner } from '../../../host/process/user-namespace.ts';
 
-/** Linux's O_PATH, which Node.js does not name: a file is only pointed at, so that pipes and devices do nothing. */
+/**
+ * Linux's O_PATH flag, which Node.js does not export. It references a file without opening it, so pipes and
+ * devices have no side effects.
+ */
 const pathOnly = 0o10000000;
 const { O_RDONLY, O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW, O_DIRECTORY } = constants;
 
-/** As many links in one path as the kernel follows. */
+/** Maximum number of symlinks followed in one path. This matches the kernel's limit. */
 const mostLinks = 40;
 
-/** Longest file that is read (bytes): what is edited here is written by people. */
+/** Maximum size of a file that is read. The files edited here are small, hand-written config files. */
 const longestFile = 1024 * 1024;
 
 export type EntryKind = 'file' | 'folder' | 'link' | 'other';
 
 export interface WriteOptions {
-  /** Permission bits of a new file; default 0644. An existing one keeps its own. */
+  /** Permission bits for a new file. Defaults to 0644. An existing file keeps its mode. */
   readonly mode?: number;
-  /** A link at that place is replaced instead of followed. */
+  /** Replace a symlink at the path instead of following it. */
   readonly replaceLink?: boolean;
 }
 
-/** Where a path ends: an open folder and a name in it. The folder is to be closed. */
+/**
+ * A resolved path: the file descriptor of the parent directory and the last name. The descriptor must be
+ * closed after use.
+ */
 interface Place {
   readonly folder: number;
   readonly name: string;
@@ -74,12 +82,18 @@ export class ContainerTree {
     this.owner = owner;
   }
 
-  /** What stands at the path, links followed; undefined for nothing. */
+  /**
+   * Returns the type of the entry at the path, or undefined if it does not exist. Follows symlinks by
+   * default.
+   */
   kind(path: string, follow = true): EntryKind | undefined {
     return this.at(path, { follow }, ({ folder, name }) => kindOf(statIn(folder, name)));
   }
 
-  /** Owner and mode of a folder, in ids of the node; undefined when there is none. */
+  /**
+   * Returns the mode and the owner (as host IDs) of a directory, or undefined if there is no directory at the
+   * path.
+   */
   attributes(path: string): (Owner & { readonly mode: number }) | undefined {
     return this.at(path, { follow: true }, ({ folder, name }) => {
       const stats = statIn(folder, name);
@@ -87,7 +101,10 @@ export class ContainerTree {
     });
   }
 
-  /** The text of a file; undefined when there is none, or it is no file. Throws when it is far too long. */
+  /**
+   * Returns the content of a file, or undefined if it is missing or not a regular file. Throws if it exceeds
+   * `maxFileBytes`.
+   */
   read(path: string): string | undefined {
     return this.at(path, { follow: true }, ({ folder, name }) => {
       const pointed = openIn(folder, name);
@@ -97,7 +114,7 @@ export class ContainerTree {
         if (!stats.isFile()) return undefined;
         if (stats.size > longestFile)
           throw problem(msg('lxc.fileTooLarge')`'${path}' in the container is too long to be edited.`);
-        // Known to be a file now: opening it again has no effect beyond reading.
+        // This is a regular file, so reopening it for reading has no side effects.
         return readFileSync(`/proc/self/fd/${pointed}`, 'utf8');
       } finally {
         closeSync(pointed);
@@ -105,7 +122,7 @@ export class ContainerTree {
     });
   }
 
-  /** The first `length` bytes of a file; undefined when there is none. */
+  /** Returns the first `length` bytes of a file, or undefined if there is no such file. */
   readStart(path: string, length: number): Buffer | undefined {
     return this.at(path, { follow: true }, ({ folder, name }) => {
       const pointed = openIn(folder, name);
@@ -118,7 +135,7 @@ export class ContainerTree {
     });
   }
 
-  /** Names in a folder; none when it is not there. */
+  /** Returns the names in a directory, or an empty list if it does not exist. */
   list(path: string): string[] {
     return (
       this.at(path, { follow: true }, ({ folder, name }) => {
@@ -133,7 +150,7 @@ export class ContainerTree {
     );
   }
 
-  /** Where a link points; undefined for what is no link. */
+  /** Returns the target of a symlink, or undefined if the path is not a symlink. */
   readLink(path: string): string | undefined {
     return this.at(path, { follow: false }, ({ folder, name }) =>
       kindOf(statIn(folder, name)) === 'link' ? readlinkSync(inFolder(folder, name)) : undefined,
@@ -141,8 +158,8 @@ export class ContainerTree {
   }
 
   /**
-   * Makes the file have this text; true when it had another. Folders on the way are made. The old or the new text is
-   * there at any time, and a changed file keeps its owner and mode.
+   * Writes a file atomically and returns true if its content changed. Creates missing parent directories. An
+   * existing file keeps its owner and mode.
    */
   write(path: string, text: string, { mode = 0o644, replaceLink = false }: WriteOptions = {}): boolean {
     if (!(replaceLink && this.kind(path, false) === 'link') && this.read(path) === text) return false;
@@ -170,15 +187,18 @@ export class ContainerTree {
     return true;
   }
 
-  /** Makes the folder and those on the way, `mode` for the last one if it is new. */
+  /**
+   * Creates a directory and its missing parents. `mode` applies only to the last directory, and only if it is
+   * new.
+   */
   makeFolder(path: string, mode = 0o755): void {
     if (this.kind(path) === 'folder') return;
     this.at(path, { follow: true, make: true }, ({ folder, name }) => this.addFolder(folder, name, mode));
   }
 
   /**
-   * Makes the folder unless it is there; its path on the node, without links. That holds as long as nobody works in the
-   * tree.
+   * Creates the directory if it is missing and returns its symlink-free host path. The path is only valid as
+   * long as nothing else modifies the tree.
    */
   folderOnNode(path: string): string {
     const kind = this.kind(path);
@@ -198,7 +218,7 @@ export class ContainerTree {
     return found;
   }
 
-  /** Makes a link at this place, whatever other link or file stands there. `target` is kept as it is. */
+  /** Creates a symlink, replacing any existing symlink or file. `target` is stored verbatim. */
   link(path: string, target: string): void {
     if (this.readLink(path) === target) return;
     this.at(path, { follow: false, make: true }, ({ folder, name }) => {
@@ -210,7 +230,7 @@ export class ContainerTree {
     });
   }
 
-  /** Removes a file or a link (not what it points to). Nothing happens when there is none. */
+  /** Removes a file or a symlink (not its target). Does nothing if the path does not exist. */
   remove(path: string): void {
     this.at(path, { follow: false }, ({ folder, name }) => {
       const found = statIn(folder, name);
@@ -219,8 +239,9 @@ export class ContainerTree {
   }
 
   /**
-   * Walks to the path and does `work` at its place; undefined when a folder on the way is missing. With `make` they
-   * are made; with `follow` a link at the end is followed as well.
+   * Resolves the path and calls `work` with the result. If a parent directory is missing, creates it if
+   * `make` is set and otherwise returns undefined. With `follow`, a symlink in the last component is followed
+   * too.
    */
   private at<T>(
     path: string,
@@ -263,7 +284,7 @@ export class ContainerTree {
   }
 }
 
-/** The way through a path: the folders gone through, all open, and what is left of the path. */
+/** State of a path resolution: the open directories traversed so far and the remaining components. */
 class Walk {
   private readonly folders: number[];
   private rest: string[];
@@ -281,12 +302,12 @@ class Walk {
     return this.folders.at(-1) ?? -1;
   }
 
-  /** Is the name that `next` gave the last one? */
+  /** True if the name last returned by `next` is the final component. */
   get atEnd(): boolean {
     return this.rest.length === 0;
   }
 
-  /** The next name to look at; `..` goes back by our own list of folders and never past the root. */
+  /** Returns the next component. `..` pops the stack of open directories and never goes above the root. */
   next(): string | undefined {
     for (let name = this.rest.shift(); name !== undefined; name = this.rest.shift()) {
       if (name !== '..') return name;
@@ -315,7 +336,10 @@ const parts = (path: string): string[] => path.split('/').filter((part) => part 
 
 const inFolder = (folder: number, name: string): string => `/proc/self/fd/${folder}/${name}`;
 
-/** Points at a name without following or opening it; undefined when there is none. */
+/**
+ * Returns an O_PATH descriptor for a name without following symlinks, or undefined if the name does not
+ * exist.
+ */
 function openIn(folder: number, name: string): number | undefined {
   try {
     return openSync(inFolder(folder, name), pathOnly | O_NOFOLLOW);

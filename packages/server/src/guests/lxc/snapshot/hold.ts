@@ -1,7 +1,8 @@
 /**
- * A container held for a moment, so that all its volumes can be copied as they are at one time: its processes by the
- * kernel's freezer, then its file systems on images, which are clean meanwhile. Trees that are folders of the storage's
- * own file system need nothing: a snapshot there writes out by itself what is in memory.
+ * Briefly freezes a container so that all of its volumes can be snapshotted at the same point in time. The
+ * cgroup freezer stops the processes first. The image-backed file systems are then frozen, which leaves them
+ * clean. Subvolumes of the storage's own file system need no freezing, because a snapshot there flushes dirty
+ * data itself.
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,11 +17,15 @@ import { monitorProcess } from '../lifecycle/process.ts';
 import { Holder } from './holder.ts';
 
 /**
- * Lets a container go on, and its file systems: `{ vmid, processes }`, 0 for one whose processes stood still before.
+ * Undo that thaws a container's file systems and processes, with arguments `{ vmid, processes }`. `processes`
+ * is 0 if the container was already suspended and must stay so.
  */
 export const releaseUndo = 'lxc.release';
 
-/** Runs `work` while the container is held; it goes on whatever happens. One that does not run needs no holding. */
+/**
+ * Runs `work` while the container is frozen, and always thaws it afterward. A stopped container is not
+ * frozen.
+ */
 export async function whileHeld(
   services: GuestServices,
   vmid: number,
@@ -28,7 +33,7 @@ export async function whileHeld(
   work: () => Promise<void>,
 ): Promise<void> {
   const cgroup = containerCgroup(vmid, services.settings.controlGroup);
-  // Somebody may have suspended it, and it stays so.
+  // If the user has suspended the container, leave it suspended.
   const processes = !cgroup.frozen();
   const holder = await startHolder(services, vmid, processes);
   if (!holder) return work();
@@ -71,12 +76,15 @@ async function holdProcesses(cgroup: ContainerCgroup, task: TaskContext): Promis
   }
 }
 
-/** Undo, for the case that the holder was killed with its worker. No error when nothing is held or it has ended. */
+/**
+ * Thaws the container if the holder process was killed together with its worker. Does nothing if the
+ * container is not frozen or has exited.
+ */
 export async function release(services: GuestServices, vmid: number, processes: boolean): Promise<void> {
   await (await startHolder(services, vmid, processes))?.end();
 }
 
-/** Undefined when the container does not run. */
+/** Starts a holder process. Returns undefined if the container is not running. */
 async function startHolder(
   services: GuestServices,
   vmid: number,
@@ -90,11 +98,12 @@ async function startHolder(
 }
 
 /**
- * Paths of the container's volumes that are images, where LXC's monitor has them mounted: the container's own view is
- * made by root in it. Of folders the file system is the storage's, which must not be held.
+ * Returns the mount points of the container's image-backed volumes. Uses the LXC monitor's namespace, because
+ * the container's root user controls the container's own mounts. Subvolumes are excluded, because freezing
+ * one would freeze the storage's entire file system.
  */
 async function imageMounts(services: GuestServices, vmid: number, monitor: number): Promise<string[]> {
-  // It may have ended.
+  // The monitor may have exited.
   const mounted = (await readMounts(monitor).catch(() => [])).map(({ point }) => point);
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   const paths: string[] = [];

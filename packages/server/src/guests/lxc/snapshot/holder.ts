@@ -1,7 +1,7 @@
 /**
- * The process that holds a container's file systems. It stands in the mount namespace of LXC's monitor, so that there
- * is somebody to let them go, and the container's processes with them, whatever else is killed: a file system that was
- * left frozen could never be unmounted, nor its loop device be freed.
+ * Helper process that keeps a container's file systems frozen. It runs in the LXC monitor's mount namespace
+ * and thaws the file systems and the container's processes even if everything else is killed. A file system
+ * left frozen could never be unmounted, and its loop device could never be released.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -12,25 +12,27 @@ import { withTimeLimit } from '../../../util/timeout.ts';
 import type { Freezer } from '../cgroup.ts';
 
 export interface HoldTarget {
-  /** A process in the mount namespace. */
+  /** PID of a process in the mount namespace. */
   readonly pid: number;
-  /** Where the file systems are mounted there. */
+  /** Mount points of the file systems in that namespace. */
   readonly paths: readonly string[];
-  /** Of processes that go on when the file systems do. */
+  /** Freezer to thaw together with the file systems, if any. */
   readonly freezer: Freezer | undefined;
 }
 
-/** How long file systems may take to write out what they have (ms). */
+/** Timeout for the file systems to flush and freeze. */
 const patience = 30_000;
-/** How long they may be held (s): a storage that hangs must not take the container along. */
+/** Maximum time that the file systems stay frozen, so that a hung storage does not hang the container. */
 const longestHold = 30;
-/** Exit code of a holder that nobody ended in time: that of timeout(1). */
+/** Exit code of timeout(1), which the holder returns if it was not released in time. */
 const late = 124;
 
 /**
- * Arguments: seconds; file and word that let the processes go on, empty when nothing shall; paths. Waits for a line,
- * freezes, says `ready`, and waits for the end of its input, which comes when the worker ends, too. Without the line it
- * only lets go.
+ * Script of the holder process. Arguments: the time limit in seconds, the freezer file and the value that
+ * thaws it (both empty to skip thawing processes), then the paths.
+ *
+ * The script waits for a line on stdin, freezes the file systems, prints `ready`, and thaws them at EOF,
+ * which also occurs if the worker dies. If stdin closes before the first line, it only thaws.
  */
 const holdAndLetGo = `
 trap '' PIPE
@@ -62,13 +64,16 @@ export class Holder {
     );
   }
 
-  /** Starts one that holds nothing yet. What it is told comes by a pipe that no other process has. */
+  /**
+   * Starts a holder without freezing anything yet. It is controlled through a pipe that no other process
+   * shares.
+   */
   static start({ pid, paths, freezer }: HoldTarget): Holder {
     const args = [
       ...['--target', String(pid), '--mount', '--', 'sh', '-c', holdAndLetGo, 'sh'],
       ...[String(longestHold), freezer?.path ?? '', freezer?.thaw ?? '', ...paths],
     ];
-    // In a session of its own: what is left of a killed worker's is killed, too.
+    // Run in a separate session, because the remaining processes in a killed worker's session are killed too.
     const child = spawn('nsenter', args, {
       detached: true,
       cwd: '/',
@@ -78,7 +83,7 @@ export class Holder {
     return new Holder(child);
   }
 
-  /** Resolves when the file systems are held. Call `end` whatever happens. */
+  /** Resolves once the file systems are frozen. The caller must always call `end`, even if this fails. */
   async hold(signal: AbortSignal): Promise<void> {
     const { stdout, stdin } = this.child;
     const limit = withTimeLimit(signal, patience);
@@ -100,8 +105,8 @@ export class Holder {
   }
 
   /**
-   * Lets all go; resolves when that is done. `late`: it was done before, since the time was over. `killed`: nobody
-   * knows whether it was.
+   * Thaws everything and resolves when that is done. `late` means that the time limit had already triggered
+   * the thaw. `killed` means that the holder died and the freeze state is unknown.
    */
   async end(): Promise<'in time' | 'late' | 'killed'> {
     this.child.stdin?.end();

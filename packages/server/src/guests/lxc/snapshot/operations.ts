@@ -1,4 +1,4 @@
-/** What snapshots of a container need beside the way that all guests go. */
+/** Container-specific steps of the shared snapshot operations. */
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import {
@@ -10,7 +10,7 @@ import {
 import { lxcKind } from '../kind.ts';
 import { stopContainer } from '../lifecycle/power.ts';
 
-/** Throws 'unsupported', and says which volume is why, when the storages take no snapshots of them. */
+/** Throws 'unsupported', naming the volume, if any of the container's volumes does not support snapshots. */
 export async function demandContainerSnapshots(
   services: GuestServices,
   properties: ConfigProperties,
@@ -22,7 +22,7 @@ export const containerSnapshots: SnapshotOperations = {
   kind: lxcKind,
   demandSnapshots: (services, _vmid, properties) => demandContainerSnapshots(services, properties),
   withDisks(services, _vmid, _signal, work) {
-    // The storage does it below whatever runs.
+    // The storage deletes snapshots directly, whether or not the container is running.
     const remove = async ({ volid }: { readonly volid: string }, snapshot: string) => {
       if (!(await hasSnapshot(services, volid, snapshot))) return;
       const { driver, name } = await driverOf(services, volid);

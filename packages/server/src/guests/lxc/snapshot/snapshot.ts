@@ -1,4 +1,4 @@
-/** Snapshots of containers: all volumes at one moment. */
+/** Takes a container snapshot that captures all volumes at the same point in time. */
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDisk } from '../../core/guest-kind.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -26,7 +26,7 @@ export async function takeContainerSnapshot(
   );
 }
 
-/** By the storages, which see nothing of whether the container runs. */
+/** Takes a storage-level snapshot of each volume, regardless of whether the container is running. */
 export async function snapshotVolumes(
   services: GuestServices,
   disks: readonly GuestDisk[],

@@ -1,6 +1,7 @@
 /**
- * OCI images as templates: an archive (.tar) of an OCI layout, as registries' tools keep it. skopeo takes it apart and
- * compares its digests, umoci puts its layers on top of each other; both run in sandboxes.
+ * Supports OCI images as templates, in the form of a .tar archive of an OCI layout as written by registry
+ * tools. skopeo extracts the archive and verifies its digests, and umoci applies the layers. Both run in
+ * sandboxes.
  */
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,10 +15,10 @@ import { ContainerTree } from '../setup/tree.ts';
 import { type ContainerProgram, containerProgram } from './oci-program.ts';
 import { runInRoot } from './root-sandbox.ts';
 
-/** Seconds of processor time in which an archive's table of contents can be read. */
+/** CPU time limit for listing an archive's contents. */
 const longestLook = 120;
 
-/** Does this (uncompressed) archive hold an OCI layout? */
+/** Returns whether an uncompressed archive contains an OCI layout. */
 export async function isOciArchive(archive: string, signal?: AbortSignal): Promise<boolean> {
   const command = await sandboxed({ read: { '/input': archive }, cpu: longestLook }, '/usr/bin/tar', [
     ...['--list', '--file=/input', '--occurrence', 'oci-layout', './oci-layout'],
@@ -31,11 +32,11 @@ export async function isOciArchive(archive: string, signal?: AbortSignal): Promi
 
 export interface OciUnpackOptions {
   readonly archive: string;
-  /** How people know the archive. */
+  /** Name of the archive in messages. */
   readonly name: string;
   readonly root: string;
   readonly ids: readonly IdRange[];
-  /** A new folder for the layers. */
+  /** Path of a temporary directory to create for the layers. */
   readonly folder: string;
   readonly maxEntries: number;
   readonly maxBytes: number;
@@ -44,11 +45,14 @@ export interface OciUnpackOptions {
   readonly onProgress?: (fraction: number) => void;
 }
 
-/** Fills the tree with the image's layers; gives the program that the image is for. Rejects with RyokanError. */
+/**
+ * Unpacks the image's layers into the root file system and returns the program that the image runs. Rejects
+ * with RyokanError.
+ */
 export async function unpackOciImage(options: OciUnpackOptions): Promise<ContainerProgram> {
   const { folder, signal } = options;
   await mkdir(folder, { mode: 0o700 });
-  // For the container's ids to read it; the folder around is closed.
+  // The container's IDs must be able to read this directory. Its parent stays private.
   const inner = join(folder, 'layers');
   await mkdir(inner);
   await chmod(inner, 0o755);
@@ -78,7 +82,7 @@ async function takeApart({ archive, signal, ...options }: OciUnpackOptions, fold
     ...['--insecure-policy', '--tmpdir', '/folder', 'copy', '--dest-oci-accept-uncompressed-layers'],
     ...['oci-archive:/input', 'oci:/folder/image:latest'],
   ]);
-  // The container's ids are going to read what it writes.
+  // The output must be readable by the container's IDs.
   const how = { umask: 0o022, ...(signal ? { signal } : {}) };
   await run(command.program, command.args, how).catch((error: unknown) => {
     throw explain({ ...options, ...(signal ? { signal } : {}) }, error);
@@ -104,17 +108,17 @@ const unusable = (name: string, problem: string, cause?: unknown): RyokanError =
     { cause },
   );
 
-/** Layers that an image may have: Docker's own limit is 127. */
+/** Maximum number of layers in an image. Docker's limit is 127. */
 const mostLayers = 500;
 
 interface Image {
-  /** Paths of the layers in the layout. */
+  /** Paths of the layers, relative to the OCI layout. */
   readonly layers: readonly string[];
-  /** The image's `config`, of any shape. */
+  /** The image's `config` object, not validated. */
   readonly config: unknown;
 }
 
-/** Reads manifest and configuration; what skopeo left is as hostile as the image. */
+/** Reads the image's manifest and config. skopeo's output is as untrusted as the image itself. */
 function readImage(folder: string, name: string): Image {
   const tree = new ContainerTree(join(folder, 'image'), []);
   const json = (path: string | undefined): Record<string, unknown> => {
@@ -122,7 +126,7 @@ function readImage(folder: string, name: string): Image {
       const value: unknown = JSON.parse((path && tree.read(path)) ?? '');
       if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
     } catch {
-      // Said below.
+      // Reported by the throw below.
     }
     throw unusable(name, 'it has no readable configuration');
   };
@@ -136,14 +140,17 @@ function readImage(folder: string, name: string): Image {
 
 const list = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
 
-/** Where a descriptor's content stands. */
+/** Returns the path of the blob that a descriptor references. */
 function blobPath(descriptor: unknown): string | undefined {
   const digest = (descriptor as { digest?: unknown } | undefined)?.digest;
   const [, algorithm, hex] = /^(sha256|sha512):([0-9a-f]{64,128})$/.exec(String(digest)) ?? [];
   return algorithm && `blobs/${algorithm}/${hex}`;
 }
 
-/** umoci writes whatever a layer holds, so its table of contents is counted before. */
+/**
+ * Throws if a layer exceeds the limits on file count or size. umoci enforces no limits, so the layer is
+ * listed before it is unpacked.
+ */
 async function demandBounded(options: OciUnpackOptions, layer: string): Promise<void> {
   const { name, maxEntries, maxBytes, signal } = options;
   const stopped = new AbortController();

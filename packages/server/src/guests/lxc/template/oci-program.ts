@@ -1,21 +1,30 @@
-/** What an OCI image says of the program in it, as options of a container. Source: OCI image specification, config. */
+/**
+ * Converts the program settings of an OCI image to container options. Source: OCI image specification,
+ * config.
+ */
 import type { ContainerTree } from '../setup/tree.ts';
 
 export interface ContainerProgram {
-  /** Option `entrypoint`: the command line, which LXC cuts at blanks; absent when the image names no program. */
+  /**
+   * Value of the `entrypoint` option, a command line that LXC splits at spaces. Undefined if the image
+   * specifies no program.
+   */
   readonly entrypoint?: string;
-  /** Option `env`: `NAME=value`, separated by NUL. */
+  /** Value of the `env` option: NUL-separated `NAME=value` pairs. */
   readonly env?: string;
-  /** Raw keys: working folder, user, and the signal that ends it. */
+  /** Raw LXC keys for the working directory, user and stop signal. */
   readonly lxc: readonly (readonly [key: string, value: string])[];
-  /** What could not be taken over, in words. */
+  /** Descriptions of the settings that could not be converted. */
   readonly problems: readonly string[];
 }
 
-// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what options may not have
+// biome-ignore lint/suspicious/noControlCharactersInRegex: options must not contain control characters
 const plain = /^[^\x00-\x08\x0a-\x1f\x7f]*$/;
 
-/** `config` may have any shape; the tree is the unpacked one, which knows users by their names. */
+/**
+ * Converts an image's unvalidated `config`. `tree` is the unpacked root file system, which is used to resolve
+ * user names.
+ */
 export function containerProgram(config: unknown, tree: ContainerTree): ContainerProgram {
   const given = (typeof config === 'object' && config !== null ? config : {}) as Record<string, unknown>;
   const problems: string[] = [];
@@ -39,7 +48,7 @@ export function containerProgram(config: unknown, tree: ContainerTree): Containe
         : []),
       ...(user && user.uid !== '0' ? [['lxc.init.uid', user.uid] as const] : []),
       ...(user && user.gid !== '0' ? [['lxc.init.gid', user.gid] as const] : []),
-      // LXC would send SIGPWR, which ends no program but an init system.
+      // LXC sends SIGPWR by default, which only init systems treat as a shutdown request.
       ['lxc.signal.halt', signal ?? 'SIGTERM'],
     ],
     problems,
@@ -49,10 +58,13 @@ export function containerProgram(config: unknown, tree: ContainerTree): Containe
 const text = (value: unknown): string => (typeof value === 'string' ? value : '');
 const texts = (value: unknown): string[] => (Array.isArray(value) ? value.map(text) : []);
 
-/** Where the script stands that starts a program whose words have blanks. */
+/** Path of the wrapper script for a command whose arguments contain spaces. */
 const script = '/.oci-program';
 
-/** LXC cuts lxc.init.cmd at blanks and knows no quotes (tried: 5.0.2), so other words go through a script in the tree. */
+/**
+ * Returns the value for lxc.init.cmd. LXC splits it at spaces and does not support quoting (tested with
+ * 5.0.2), so arguments that need quoting go through a wrapper script in the container.
+ */
 function commandLine(words: readonly string[], tree: ContainerTree): string | undefined {
   if (words.every((word) => /^[^\s'"]+$/.test(word) && plain.test(word))) return words.join(' ');
   if (tree.kind('/bin/sh') === undefined) return undefined;
@@ -61,7 +73,10 @@ function commandLine(words: readonly string[], tree: ContainerTree): string | un
   return script;
 }
 
-/** `user[:group]`, each a name or a number; undefined when the container has no such name. */
+/**
+ * Resolves `user[:group]`, where each part is a name or a numeric ID. Returns undefined if a name does not
+ * exist in the container.
+ */
 function userOf(value: string, tree: ContainerTree): { uid: string; gid: string } | undefined {
   const [user = '', group] = value.split(':');
   if (user === '') return { uid: '0', gid: '0' };
@@ -72,7 +87,7 @@ function userOf(value: string, tree: ContainerTree): { uid: string; gid: string 
   return gid === undefined ? undefined : { uid, gid };
 }
 
-/** Numbers of a line of passwd(5) or group(5), found by name or by the first number. */
+/** Returns the numeric IDs of a passwd(5) or group(5) entry, looked up by name or by ID. */
 function entry(tree: ContainerTree, path: string, name: string): string[] | undefined {
   const lines = (tree.read(path) ?? '').split('\n').map((line) => line.split(':'));
   const found = lines.find(([first]) => first === name) ?? lines.find(([, , id]) => id === name);

@@ -1,8 +1,10 @@
 /**
- * The place where a stranger's archive becomes a container's tree: bubblewrap shows the program nothing but /usr
- * (read-only) and that tree, no network, no other processes. For an unprivileged container the program is root of the
- * container's own ids and nothing more, so owners come out right and devices cannot be made. For a privileged one it is
- * root with the few capabilities that unpacking needs; a device it makes cannot be opened in there.
+ * Sandbox for unpacking an untrusted archive into a container's root file system. With bubblewrap, the
+ * program sees only that tree and a read-only /usr, with no network and no other processes.
+ *
+ * For an unprivileged container, the program runs as root of the container's user namespace, so files get the
+ * right owners and device nodes cannot be created. For a privileged container, it runs as host root with only
+ * the capabilities that unpacking needs. It can then create device nodes but not open them.
  */
 import { access } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -11,19 +13,24 @@ import { type RunOptions, type RunResult, run } from '../../../host/process/exec
 import { type IdRange, withUserNamespace } from '../../../host/process/user-namespace.ts';
 
 export interface RootSandbox {
-  /** The container's tree; it is `/rootfs` inside, and the working folder. */
+  /**
+   * Host path of the container's root file system. In the sandbox, it is `/rootfs` and the working directory.
+   */
   readonly root: string;
   /** Empty for a privileged container. */
   readonly ids: readonly IdRange[];
-  /** Working folder instead of the tree, which may be closed to everybody but the container's root. */
+  /** Alternative working directory, for a tree that only the container's root can enter. */
   readonly folder?: string;
-  /** Further folders or files to read: path inside, path outside. */
+  /** Additional read-only files or directories, as a map from sandbox path to host path. */
   readonly read?: Readonly<Record<string, string>>;
-  /** Bytes of address space; what an archive's headers may make a program ask for. Absent for programs in Go. */
+  /**
+   * Address space limit in bytes, which bounds the allocations that archive headers can trigger. Omit it for
+   * Go programs.
+   */
   readonly memory?: number;
 }
 
-/** What making files of any owner, mode and kind takes, where there is no user namespace. */
+/** Capabilities needed to create files of any owner, mode and type without a user namespace. */
 const unpackingCapabilities = [
   ...['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_DAC_READ_SEARCH', 'CAP_FOWNER'],
   ...['CAP_FSETID', 'CAP_MKNOD', 'CAP_SETFCAP'],
@@ -31,13 +38,18 @@ const unpackingCapabilities = [
 
 const bubblewrap = '/usr/bin/bwrap';
 
-/** The command in front of a program below /usr that shall be root with the capabilities of a privileged container's. */
+/**
+ * Returns the command prefix that runs a program from /usr as root in the sandbox of a privileged container.
+ */
 export const enterRoot = (root: string): string[] => [
   ...[bubblewrap, '--dev-bind', '/dev/null', '/dev/null'],
   ...[...view({ root, ids: [], folder: '/' }), '--'],
 ];
 
-/** Runs `program` (below /usr) in there; an abort leaves no process when this rejects. Rejects with ExecError, or RyokanError when bubblewrap is missing. */
+/**
+ * Runs `program`, which must be under /usr, in the sandbox. After an abort, rejects only once all processes
+ * have exited. Rejects with ExecError, or with RyokanError if bubblewrap is missing.
+ */
 export async function runInRoot(
   sandbox: RootSandbox,
   program: string,
@@ -59,11 +71,13 @@ export async function runInRoot(
       ...options,
       files,
       untilGone: true,
-      // Folders that an archive does not name itself are as usual, not as closed as those of the node.
+      // Give directories that the archive does not list the usual mode, instead of inheriting the node's
+      // stricter umask.
       umask: 0o022,
     });
   if (sandbox.ids.length === 0) return start([], []);
-  // Entered after bubblewrap has made its mounts as the host's root: the container's ids could not reach the tree.
+  // Enter the user namespace only after bubblewrap has set up its mounts as host root, because the
+  // container's IDs cannot reach the tree's host path.
   const enter = ['/usr/bin/nsenter', '--user=/proc/self/fd/3', '--setuid', '0', '--setgid', '0'];
   return withUserNamespace(sandbox.ids, (namespace) => start(enter, [namespace]));
 }
@@ -72,7 +86,7 @@ function view({ root, ids, folder = '/rootfs', read = {} }: RootSandbox): string
   return [
     ...['--unshare-ipc', '--unshare-net', '--unshare-pid', '--unshare-uts', '--unshare-cgroup-try'],
     ...['--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
-    // With a user namespace the rights come from there.
+    // With a user namespace, the capabilities come from that namespace.
     ...(ids.length > 0 ? ['--proc', '/proc'] : unpackingCapabilities.flatMap((one) => ['--cap-add', one])),
     ...['--clearenv', '--setenv', 'PATH', '/usr/bin', '--setenv', 'LC_ALL', 'C.UTF-8'],
     ...['--ro-bind', '/usr', '/usr', '--symlink', 'usr/lib', '/lib', '--symlink', 'usr/lib64', '/lib64'],

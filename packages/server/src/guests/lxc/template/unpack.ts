@@ -1,6 +1,7 @@
 /**
- * Unpacks a container template: an archive from anywhere, taken as hostile. `tar` and the unpacker do it in a sandbox
- * (root-sandbox.ts) that has nothing but the container's own tree; reasons in docs/decisions/0012-container-trees.md.
+ * Unpacks a container template, which is treated as untrusted. `tar` and the decompressor run in a sandbox
+ * (root-sandbox.ts) that exposes only the container's root file system. See
+ * docs/decisions/0012-container-trees.md.
  */
 import { chmod, chown, open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
@@ -21,51 +22,59 @@ import { runInRoot } from './root-sandbox.ts';
 export type { IdRange };
 
 export interface UnpackOptions {
-  /** Path of the archive. */
   readonly archive: string;
-  /** The tar archive itself, unpacked, when it is no file; `archive` is its name then. */
+  /** Uncompressed tar stream to read instead of a file. `archive` then only supplies the name. */
   readonly content?: AsyncIterable<Buffer>;
-  /** Resolves when so many bytes more may be read of it. */
+  /** Rate limiter. Resolves when the given number of additional bytes may be read. */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
-  /** What tar cannot unpack is left out, and told. */
+  /** Log extraction errors and skip the affected files instead of failing. */
   readonly ignoresErrors?: boolean | undefined;
-  /** The container's tree: a mounted folder with nothing in it. */
+  /** Mount point of the container's empty root file system. */
   readonly root: string;
-  /** The container's ids; empty for a privileged one. */
+  /** ID mapping of the container. Empty for a privileged container. */
   readonly ids: readonly IdRange[];
   readonly signal?: AbortSignal;
-  /** Holds the programs back that fill the tree. */
+  /** Pauses the extraction while the target storage is almost full. */
   readonly mustWait?: MustWait;
-  /** 0..1, by what has been read of the archive. */
+  /** Called with the fraction of the archive that has been read, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
   readonly log: (line: AnyText) => void;
-  /** Members that are left out. */
+  /** Archive members to skip. */
   readonly exclude?: readonly string[];
-  /** Files, folders and links that the archive may have; default two million. */
+  /** Maximum number of files, directories and links in the archive. Defaults to two million. */
   readonly maxEntries?: number;
-  /** Root's own folder in which an OCI image is taken apart; default: that of the archive. */
+  /** Root-owned directory in which an OCI image is extracted. Defaults to the archive's directory. */
   readonly scratch?: string;
-  /** Told of a folder in there before it is made: what a killed task leaves (undo `storage.staged-file`). */
+  /**
+   * Called before a directory is created in `scratch`, so that the `storage.staged-file` undo can remove it
+   * if the task is killed.
+   */
   readonly onScratch?: (path: string) => void;
 }
 
 export interface UnpackedTemplate {
-  /** For an OCI image: the options of a container that runs its program. */
+  /** Container options that run the image's program. OCI images only. */
   readonly program?: ContainerProgram;
 }
 
-/** Far more than any operating system has, far less than what keeps a file system busy for hours. */
+/**
+ * Default limit on archive entries. It is far above the size of any operating system, but low enough that
+ * extraction cannot keep a file system busy for hours.
+ */
 const mostEntries = 2_000_000;
 
-/** Address space of each program (bytes): xz at its limit, and room for headers. */
+/** Address space limit for each program. It covers xz's memory limit plus space for headers. */
 const memory = 2 * 1024 ** 3;
 
-/** tar reads in records of so many bytes: its own 10 KiB are as many calls of the kernel as all else that it does. */
+/**
+ * tar record size in bytes. With the default of 10 KiB, reading costs as many system calls as everything else
+ * that tar does.
+ */
 const recordSize = 1024 ** 2;
-/** Records between two checkpoints. */
+/** Number of records between tar checkpoints. */
 const checkpoint = 64;
 
-/** Milliseconds between two looks at the names of what tar has unpacked. */
+/** Interval between reads of the file names that tar has printed. */
 const countEvery = 20;
 
 const tarOptions = [
@@ -78,7 +87,7 @@ const tarOptions = [
     `--record-size=${recordSize}`,
     '--quoting-style=escape',
   ],
-  // The devices of a container are LXC's; archives made of whole systems have some.
+  // LXC provides the container's /dev. Archives of complete systems often contain device nodes there.
   ...['--anchored', '--exclude=./dev/*', '--exclude=dev/*'],
   ...['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=security.capability'],
   ...['--warning=no-unknown-keyword', '--warning=no-timestamp', '--warning=no-xattr-write'],
@@ -86,9 +95,9 @@ const tarOptions = [
 ];
 
 /**
- * Fills `root` with what is in the archive: a tree, or an OCI image. Rejects with RyokanError: 'unsupported' for an
- * archive that is none, is damaged or holds what the container may not have; 'no-space'. What has been unpacked until
- * then stays in `root`.
+ * Unpacks a root file system archive or OCI image into `root`. Rejects with RyokanError 'no-space', or
+ * 'unsupported' if the archive is invalid, damaged or contains files that the container may not have.
+ * Partially extracted files are left in `root`.
  */
 export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTemplate> {
   const { archive, root, ids, signal } = options;
@@ -144,7 +153,7 @@ async function* paced(
   }
 }
 
-/** The folder itself, of which an archive need not say anything. */
+/** Sets the owner and mode of the root directory, which the archive may not include. */
 async function takeRoot(root: string, ids: readonly IdRange[]): Promise<void> {
   const owner = rootOwner(ids);
   if (owner === undefined)
@@ -220,10 +229,10 @@ async function unpackTree(
   }
 }
 
-/** Counts what comes out, from what tar says. */
+/** Enforces the extraction limits by parsing tar's output. */
 class Limits {
   entries = 0;
-  /** The first things that tar complained of: the cause stands there, not at the end. */
+  /** The first error lines from tar. These contain the cause, unlike the last ones. */
   readonly complaints: string[] = [];
   problem: ((name: string) => RyokanError) | undefined;
 
@@ -252,7 +261,7 @@ class Limits {
       } else if (this.entries > this.maxFiles) this.tooManyFiles();
       return;
     }
-    // tar would try every file that is left.
+    // Abort early, because tar would otherwise try every remaining file.
     if (/: No space left on device$/.test(line)) this.tooManyFiles();
     const records = /^tar: checkpoint (\d+)$/.exec(line)?.[1];
     if (records === undefined) {
@@ -270,7 +279,7 @@ class Limits {
   }
 }
 
-/** How many files the file system takes; without a limit of its own infinitely many. */
+/** Returns the number of free inodes, or infinity if the file system has no inode limit. */
 async function freeFiles(root: string): Promise<number> {
   const { files, ffree } = await statfs(root);
   return files === 0 ? Number.POSITIVE_INFINITY : ffree;
@@ -281,7 +290,10 @@ async function freeBytes(root: string): Promise<number> {
   return bavail * bsize;
 }
 
-/** The program shares our place in the file, and the kernel tells where that is. */
+/**
+ * Reports progress by polling the file offset, which tar shares with this process. Returns a function that
+ * stops the polling.
+ */
 function startMeter(file: number, onProgress: UnpackOptions['onProgress']): () => void {
   if (!onProgress) return () => {};
   const look = async () => {
@@ -292,7 +304,7 @@ function startMeter(file: number, onProgress: UnpackOptions['onProgress']): () =
     const position = Number(/^pos:\s*(\d+)$/m.exec(info)?.[1] ?? 0);
     onProgress(Math.min(1, size === 0 ? 1 : position / size));
   };
-  // The file may be closed while one look is under way.
+  // The file may be closed during a poll.
   const timer = setInterval(() => void look().catch(() => {}), 250);
   return () => clearInterval(timer);
 }
@@ -305,7 +317,7 @@ function unusable(name: string, problem: string, cause?: unknown): RyokanError {
   );
 }
 
-/** What tar says, and what it means to a person; the first that fits. */
+/** Maps tar errors to user-facing explanations. The first match wins. */
 const meanings: readonly (readonly [RegExp, string])[] = [
   [
     /Cannot mknod: Operation not permitted/,
@@ -336,7 +348,7 @@ function explain(name: string, error: ExecError, complaints: readonly string[]):
     return new RyokanError('no-space', text, { cause: error });
   }
   const meaning = meanings.find(([pattern]) => pattern.test(said))?.[1];
-  // gzip begins with an empty line.
+  // gzip's error output starts with an empty line.
   const first =
     complaints
       .find((line) => line.trim() !== '')

@@ -1,4 +1,6 @@
-/** File systems on raw volumes: ext4 is what new ones get; XFS is mounted, grown and checked where somebody brought it. */
+/**
+ * File systems on raw volumes. New volumes get ext4. Existing XFS volumes can be mounted, grown and checked.
+ */
 
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -10,7 +12,10 @@ import type { TaskContext } from '../../../tasks/task.ts';
 
 export type FileSystem = 'ext' | 'xfs';
 
-/** Told by the superblock: that of XFS begins with XFSB, that of ext2 to ext4 stands at 1024, its magic 56 bytes on. */
+/**
+ * Detects the file system from its superblock. An XFS superblock starts with `XFSB` at offset 0. An ext2/3/4
+ * superblock starts at offset 1024 and has its magic number 56 bytes in.
+ */
 export async function fileSystemOf(path: string): Promise<FileSystem | undefined> {
   const file = await open(path, 'r');
   try {
@@ -23,7 +28,7 @@ export async function fileSystemOf(path: string): Promise<FileSystem | undefined
   }
 }
 
-/** ext4 whose root folder belongs to `owner`. */
+/** Creates an ext4 file system whose root directory belongs to `owner`. */
 export async function makeFileSystem(path: string, owner: Owner): Promise<void> {
   try {
     await run('mkfs.ext4', ['-q', '-F', '-E', `root_owner=${owner.uid}:${owner.gid}`, path]);
@@ -36,13 +41,16 @@ export async function makeFileSystem(path: string, owner: Owner): Promise<void> 
   }
 }
 
-/** Grows an ext file system that is not mounted to its volume. */
+/** Grows an unmounted ext file system to the size of its volume. */
 export async function growUnmounted(path: string): Promise<void> {
   await run('e2fsck', ['-f', '-y', path], { okCodes: [0, 1] });
   await run('resize2fs', [path]);
 }
 
-/** Grows a mounted one; the programs have to see the mount, so that they run where process `pid` is, if one is given. */
+/**
+ * Grows a mounted file system. The tools must see the mount, so they run in the mount namespace of `pid` if
+ * it is given.
+ */
 export async function growMounted(
   fileSystem: FileSystem | undefined,
   { device, point, pid }: { device: string; point: string; pid?: number },
@@ -53,23 +61,23 @@ export async function growMounted(
   await run(program, args);
 }
 
-/** Options of mount(8) for what a mount point asks of its file system. */
+/** Returns the mount(8) options for a mount point's ACL and quota settings. */
 export function mountOptions(
   fileSystem: FileSystem | undefined,
   { acl, quota }: { readonly acl?: boolean | undefined; readonly quota?: boolean | undefined },
 ): string[] {
   if (fileSystem === 'xfs') {
-    // Copies of a volume have its identifier; ACLs are always on.
+    // `nouuid` is needed because copies of a volume share its UUID. XFS always has ACLs enabled.
     return ['nouuid', ...(quota ? ['usrquota', 'grpquota'] : [])];
   }
   return [
-    // They cannot be switched off: Linux 6.1 removed the option noacl, and refuses to mount with it.
+    // ACLs cannot be disabled. Linux 6.1 removed the `noacl` option and refuses to mount with it.
     ...(acl ? ['acl'] : []),
     ...(quota ? ['usrjquota=aquota.user', 'grpjquota=aquota.group', 'jqfmt=vfsv1'] : []),
   ];
 }
 
-/** Checks a file system that nobody has mounted, and mends what can be mended without asking. */
+/** Checks an unmounted file system and makes the repairs that need no user interaction. */
 export async function checkFileSystem(
   path: string,
   force: boolean,
@@ -84,7 +92,7 @@ export async function checkFileSystem(
   }
   const options = { signal: task.signal, onLine: (line: string) => task.log(line) };
   if (fileSystem === 'xfs') {
-    // 2: its journal has to be replayed by a mount first.
+    // Exit code 2 means that the journal must first be replayed by mounting the file system.
     const { code } = await run('xfs_repair', ['-f', path], { ...options, okCodes: [0, 1, 2] });
     if (code === 0) return;
     throw new RyokanError(
@@ -98,7 +106,7 @@ export async function checkFileSystem(
           )`XFS could not be repaired. Make a copy of ${path} before you try anything else.`,
     );
   }
-  // 1: mended.
+  // Exit code 1 means that errors were corrected.
   const { code } = await run('e2fsck', ['-p', ...(force ? ['-f'] : []), path], {
     ...options,
     okCodes: [0, 1, 4],

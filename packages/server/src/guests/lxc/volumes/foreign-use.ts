@@ -1,6 +1,6 @@
 /**
- * Images that a container of another node on this machine has mounted, which happens with a storage that both nodes use.
- * QEMU locks the images of its guests; the kernel mounts one twice without a word.
+ * Detects images that are mounted by a container of another node on the same machine, which can happen when
+ * both nodes share a storage. QEMU locks its images, but the kernel silently mounts an image twice.
  */
 import { readdirSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,13 +10,15 @@ import { readTextIfPresent } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
 
-/** Throws 'state' when a container outside `lxcPath`, the folder of this node's containers, uses the image at `path`. */
+/**
+ * Throws 'state' if a container outside `lxcPath`, this node's container directory, uses the image at `path`.
+ */
 export async function demandNotForeign(path: string, lxcPath: string): Promise<void> {
   const devices = loopDevicesOf(path);
   if (devices.length === 0) return;
   for (const { pid, folder, name } of monitors()) {
     if (folder === lxcPath) continue;
-    // It may end at any moment.
+    // The monitor process can exit at any time.
     const mounts = await readMounts(pid).catch(() => []);
     if (!mounts.some(({ source }) => devices.includes(source))) continue;
     throw new RyokanError(
@@ -28,10 +30,16 @@ export async function demandNotForeign(path: string, lxcPath: string): Promise<v
   }
 }
 
-/** The kernel may unmount a container's images a moment after its last process: only then all is written out. */
+/**
+ * Timeout for the kernel to unmount a container's images. This can happen shortly after the last process
+ * exits, and only then is all data flushed.
+ */
 const releasePatience = 15_000;
 
-/** Waits until no container has this image mounted any more: another node is about to. Rejects with 'state' after some time. */
+/**
+ * Waits until the image is no longer mounted, so that another node can mount it. Rejects with 'state' on
+ * timeout.
+ */
 export async function untilReleased(path: string): Promise<void> {
   for (const end = Date.now() + releasePatience; loopDevicesOf(path).length > 0; await sleep(10))
     if (Date.now() > end)
@@ -55,7 +63,10 @@ interface Monitor {
   readonly name: string;
 }
 
-/** LXC's monitors of all containers on this machine: `[lxc monitor] /var/lib/lxc 100`. */
+/**
+ * Returns the LXC monitor processes of all containers on this machine, identified by a title such as
+ * `[lxc monitor] /var/lib/lxc 100`.
+ */
 function monitors(): Monitor[] {
   return readdirSync('/proc').flatMap((pid) => {
     if (!/^\d+$/.test(pid)) return [];

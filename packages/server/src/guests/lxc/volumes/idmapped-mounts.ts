@@ -1,6 +1,7 @@
 /**
- * Owners of files on a mount point (`idmap`): the ids on the disk are translated by the mount, so that several containers,
- * or a container and the node, see the same files as their own. mount_setattr(2), which no program of Debian 12 calls.
+ * ID-mapped mounts for the `idmap` option of a mount point. The mount translates on-disk IDs, so that several
+ * containers, or a container and the host, can each own the same files. Calls mount_setattr(2) directly,
+ * because no Debian 12 tool exposes it.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -15,8 +16,9 @@ import {
 import { systemCalls } from '../hotplug/move-mount.ts';
 
 /**
- * Which ids on the disk become which ids of the node. `idmap` is `passthrough` (the disk has the container's own ids), or
- * exceptions `u:CONTAINER:DISK:COUNT;g:…`; all others are on the disk as without it. `ids`: those of the container.
+ * Returns the mapping from on-disk IDs to host IDs, given the container's ID ranges `ids`. `idmap` is either
+ * `passthrough`, meaning that the disk stores the container's own IDs, or a list of exceptions
+ * `u:CONTAINER:DISK:COUNT;g:…`. IDs that no exception covers are not translated.
  */
 export function mountIds(ids: readonly IdRange[], idmap: string): IdRange[] {
   if (idmap === 'passthrough') return [...ids];
@@ -37,7 +39,10 @@ export function mountIds(ids: readonly IdRange[], idmap: string): IdRange[] {
   );
 }
 
-/** Where the container's root is on a disk with this option, for the owner of a new file system. */
+/**
+ * Returns a mapping that gives the on-disk IDs of the container's root under this option. Used to set the
+ * owner of a new file system.
+ */
 export function rootOnDisk(ids: readonly IdRange[], idmap: string | undefined): readonly IdRange[] {
   if (idmap === undefined || ids.length === 0) return ids;
   const onDisk = mountIds(ids, idmap);
@@ -58,7 +63,10 @@ interface Exception {
   readonly count: number;
 }
 
-/** Cuts a range where an exception begins or ends; each piece is then wholly inside one, or outside all. */
+/**
+ * Applies the exceptions to a range. Splits the range at every exception boundary, so that each piece is
+ * either entirely inside one exception or outside all of them.
+ */
 function translated(range: IdRange, exceptions: readonly Exception[], kind: IdKind): IdRange[] {
   const end = range.container + range.count;
   const borders = exceptions.flatMap(({ container, count }) => [container, container + count]);
@@ -78,8 +86,9 @@ const moveMount = 429;
 const mountSetattr = 442;
 
 /**
- * The kernel translates ids only for a mount that nobody sees yet: a copy takes the place of the first one. Arguments:
- * numbers of setns and umount2, a process in whose namespace it is mounted, the path. File 3: the user namespace.
+ * Perl script that replaces a mount with an ID-mapped clone, because the kernel can only ID-map a mount that
+ * is not attached yet. Arguments: the setns and umount2 system call numbers, a PID in the mount namespace,
+ * and the path. File descriptor 3 is the user namespace.
  */
 const translate = String.raw`
 use strict;
@@ -96,13 +105,13 @@ syscall($umount2, $path, 2) == 0 or die "umount: $!\n";
 syscall(${moveMount}, $tree, $none, $here, $path, 4) == 0 or die "move_mount: $!\n";
 `;
 
-/** Translates the owners of what is mounted at `path` in the mount namespace of `pid`. */
+/** Applies the `idmap` option to the mount at `path` in the mount namespace of `pid`. */
 export async function translateOwners(
   { pid, path, key }: { readonly pid: number; readonly path: string; readonly key: string },
   ids: readonly IdRange[],
   idmap: string | undefined,
 ): Promise<void> {
-  // A privileged container has the ids of the node: there is nothing to translate from.
+  // A privileged container uses host IDs, so there is nothing to translate.
   if (idmap === undefined || ids.length === 0) return;
   const { setns, umount2 } = systemCalls();
   const args = ['-e', translate, '--', ...[setns, umount2, pid].map(String), path];

@@ -1,8 +1,8 @@
 /**
- * The mount namespace that a container starts in. Its volumes are mounted there and nowhere else: they go with the last
- * process in it, whatever ends that, and their loop devices with them. The node's own mounts never change; what is
- * unmounted there goes from here, too, where the node's mounts are shared as systemd makes them, so that no container
- * keeps a file system busy that it does not use.
+ * The mount namespace from which a container is started. The container's volumes are mounted only there, so
+ * they and their loop devices are released when the last process in the namespace exits, for any reason. The
+ * host's mounts are never changed. If the host's mounts are shared (the systemd default), unmounts on the
+ * host propagate into the namespace, so a container does not keep a file system busy that it does not use.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -15,23 +15,25 @@ import { run } from '../../../host/process/exec.ts';
 import { stage } from '../host-input.ts';
 
 /**
- * Makes the stage, its first argument; waits for a line, then becomes the program in the others; without the line it
- * ends. The container's root has to get through the control groups that LXC makes, whatever the mask of this process.
+ * Shell script that mounts the staging directory (its first argument), waits for a line on stdin, and then
+ * execs the remaining arguments. It exits if stdin closes first. The umask is reset so that the container's
+ * root can traverse the cgroup directories that LXC creates.
  */
 const waitThenBecome =
   'umask 022 && mount -t tmpfs -o mode=0755,size=256k tmpfs "$1" && shift && echo ready && read -r _ && exec "$@" <&-';
 
 /**
- * Mounts in the namespace of a process, and for it alone: of a directory of the node the container shall have what is
- * mounted in it now, and neither lose that nor get more when the node's mounts change.
+ * Runs mount(8) in the mount namespace of a process, with private propagation. A bind-mounted host directory
+ * keeps the submounts that it has now, regardless of later mounts and unmounts on the host.
  */
 export async function mountInNamespace(pid: number, args: readonly string[]): Promise<void> {
   await run('mount', ['--namespace', String(pid), '--make-rprivate', ...args]);
 }
 
 /**
- * Makes what is mounted at a path of the namespace, and below it, read-only. Root of a user namespace that gets a copy of
- * these mounts cannot make them writable again, as it can with a mount that was made read-only for it alone.
+ * Makes the mounts at and below a path in the namespace read-only. Root in a user namespace that inherits
+ * these mounts cannot remount them writable, which it could if they were made read-only only in its own
+ * namespace.
  */
 export async function makeReadOnly(pid: number, path: string): Promise<void> {
   for (const { point } of await readMounts(pid)) {
@@ -47,8 +49,9 @@ export class MountNamespace {
   ) {}
 
   /**
-   * Opens a namespace that `command` will start in. `hidden`: mounts below this folder are taken away in there, so that
-   * a volume that a task works on is not held by a stranger. `before`: stands before the first program in it.
+   * Creates a namespace in which `command` will later run. Mounts below the directory `hidden` are unmounted
+   * in it, so that it does not pin volumes that other tasks are working on. `commandPrefix` is prepended to
+   * the command line that creates the namespace.
    */
   static async open(
     command: readonly string[],
@@ -92,31 +95,37 @@ export class MountNamespace {
     return namespace;
   }
 
-  /** Arguments of mount(8); paths of sources and targets are the node's, as the namespace has them. */
+  /**
+   * Runs mount(8) with these arguments in the namespace. Source and target are host paths as seen from the
+   * namespace.
+   */
   async mount(args: readonly string[]): Promise<void> {
     await mountInNamespace(this.pid, args);
   }
 
-  /** Resolves when all is written out and nothing holds the volume any more; `close` alone does not wait for that. */
+  /**
+   * Unmounts a path and resolves once all data is flushed and the volume is released. `close` alone does not
+   * wait for this.
+   */
   async unmount(path: string): Promise<void> {
     await run('umount', ['--namespace', String(this.pid), path]);
   }
 
-  /** The path by which the node reaches a path of the namespace. */
+  /** Returns the host path through which a path in the namespace can be accessed. */
   path(inside: string): string {
     return `/proc/${this.pid}/root${inside}`;
   }
 
-  /** Makes a folder on the stage; returns its path in the namespace. */
+  /** Creates a subdirectory of the staging directory and returns its path in the namespace. */
   folder(name: string): string {
     const path = `${stage}/${name}`;
     mkdirSync(this.path(path));
-    // The container's root has to get through, whatever the mask of this process.
+    // The container's root must be able to traverse the directory, regardless of this process's umask.
     chmodSync(this.path(path), 0o755);
     return path;
   }
 
-  /** Lets the command start; resolves with its exit code and what it wrote to its standard error. */
+  /** Runs the command. Resolves to its exit code and stderr output. */
   async become(signal: AbortSignal): Promise<{ code: number; words: string }> {
     let words = '';
     this.child.stderr?.on('data', (data) => {
@@ -128,7 +137,7 @@ export class MountNamespace {
     return { code: code ?? -1, words };
   }
 
-  /** Ends it, when the command was not started; everything mounted goes with it. */
+  /** Closes the namespace. If the command was never started, this releases all mounts in it. */
   close(): void {
     this.child.stdin?.end();
     this.child.stdout?.destroy();

@@ -1,4 +1,4 @@
-/** The volumes that belong to a container: which they are, and how they go. */
+/** Lists and removes the volumes that a container owns. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -10,7 +10,7 @@ import { settleCopyUndo } from '../../core/copy/undo-names.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { isVolumeKey, volumeOf } from '../config-change.ts';
 
-/** Volume ids that the document names anywhere and that are the container's own. */
+/** Returns the IDs of all volumes that any config section references and that the container owns. */
 export function ownVolumes(vmid: number, file: GuestConfigFile): string[] {
   const named = allProperties(file)
     .flatMap((properties) => Object.entries(properties))
@@ -20,7 +20,10 @@ export function ownVolumes(vmid: number, file: GuestConfigFile): string[] {
   return [...new Set(named)].filter((volid) => own.test(parseVolumeId(volid).name));
 }
 
-/** Removes volumes that a change has dropped, as far as they are the container's own. Its document is written by then. */
+/**
+ * Removes the volumes that a config change has dropped, if the container owns them. The new config must
+ * already be stored.
+ */
 export async function removeVolumes(
   services: GuestServices,
   vmid: number,

@@ -1,4 +1,4 @@
-/** Growing a volume of a container with its file system, also while it runs. */
+/** Grows a container volume and its file system. Also works while the container is running. */
 
 import { digestMismatch, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -18,7 +18,7 @@ import { formatVolume, parseVolume, type VolumeValue, volumeKind } from './volum
 
 export interface ResizeRequest {
   readonly disk: string;
-  /** `10G`, or `+2G` for how much more. */
+  /** Absolute size such as `10G`, or an increment such as `+2G`. */
   readonly size: string;
   readonly digest?: string | undefined;
 }
@@ -26,12 +26,15 @@ export interface ResizeRequest {
 interface Target {
   readonly value: VolumeValue;
   readonly storage: string;
-  /** Bytes. */
+  /** Current size in bytes. `wanted` is the new size. */
   readonly present: number;
   readonly wanted: number;
 }
 
-/** What is to be done; rejects with what forbids it. */
+/**
+ * Validates a resize request and returns the volume with its current and new size. Throws if the resize is
+ * not possible.
+ */
 export async function resizeTarget(
   services: GuestServices,
   vmid: number,
@@ -90,7 +93,10 @@ export async function resizeVolume(
   });
 }
 
-/** A running container has the file in a loop device, which has to see the new size first. */
+/**
+ * Grows the file system. In a running container, the image is attached to a loop device, whose capacity must
+ * be refreshed first.
+ */
 async function grow(
   services: GuestServices,
   vmid: number,
@@ -99,12 +105,12 @@ async function grow(
 ): Promise<void> {
   const path = await services.storage.path(volume.value.volume);
   const fileSystem = await fileSystemOf(path);
-  // The monitor sees the node's own programs, and the container's volumes mounted.
+  // The LXC monitor's namespace has both the host's tools and the container's mounted volumes.
   const monitor = monitorProcess(services.paths, vmid);
   const device = monitor && (await loopDevice(path));
   if (!monitor || !device) {
     if (fileSystem !== 'xfs') return growUnmounted(path);
-    // XFS grows only while it is mounted.
+    // XFS can only be grown while mounted.
     const owner = volumeOwner(services, vmid);
     return withVolume(owner, volume, task, (point) => growMounted('xfs', { device: path, point }));
   }

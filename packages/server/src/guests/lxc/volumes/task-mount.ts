@@ -1,4 +1,4 @@
-/** Volumes of a container that does not run, mounted on the node while a task works on their files. */
+/** Mounts a stopped container's volumes on the host while a task works on their files. */
 
 import { mkdir, rmdir } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -17,13 +17,16 @@ import { mountArguments, type VolumeOwner } from './volumes.ts';
 
 export const unmountUndo = 'lxc.unmount';
 
-/** A volume of a storage in a container's configuration. */
+/** A storage volume in a container config. */
 export interface ContainerVolume {
   readonly key: string;
   readonly value: VolumeValue;
 }
 
-/** The container's volumes, each one behind those that it is mounted in; not the node's directories and devices. */
+/**
+ * Returns the container's storage volumes in mount order, parents first. Host directories and devices are
+ * excluded.
+ */
 export function containerVolumes(values: ConfigProperties): ContainerVolume[] {
   const depth = ({ value }: ContainerVolume) => (value.mp ?? '').split('/').filter(Boolean).length;
   return ['rootfs', ...lxcMountKeys]
@@ -36,8 +39,9 @@ export function containerVolumes(values: ConfigProperties): ContainerVolume[] {
 }
 
 /**
- * Mounts the root file system and the volumes of mount points into it, calls `work` with the path, and unmounts them
- * whatever happens. Directories of the node are left out: they are not the container's to fill.
+ * Mounts the root file system and the mount point volumes, calls `work` with the root path, and always
+ * unmounts them afterward. Host directories are not mounted, because they do not belong to the container and
+ * must not be populated.
  */
 export async function withMounted<T>(
   owner: VolumeOwner,
@@ -52,7 +56,7 @@ export async function withMounted<T>(
   }
 }
 
-/** The same with one volume alone. */
+/** Like `withMounted`, but for a single volume. */
 export async function withVolume<T>(
   owner: VolumeOwner,
   { key, value }: ContainerVolume,
@@ -67,12 +71,12 @@ export async function withVolume<T>(
   }
 }
 
-/** Arguments of mount(8) for a volume that shall be mounted on `target`. */
+/** Returns the mount(8) arguments that mount a volume on `target`. */
 export type MountHow = (volume: ContainerVolume, target: string) => Promise<string[]>;
 
 /**
- * Mounts volumes of a container until somebody unmounts them; where the first one is. Without `how` the container may not
- * run.
+ * Mounts a container's volumes and returns the mount point of the first one. The caller must unmount them.
+ * The container must be stopped unless `mountArgs` is given.
  */
 export async function mountVolumes(
   { services, vmid, ids }: VolumeOwner,
@@ -86,7 +90,7 @@ export async function mountVolumes(
   context.undo(unmountUndo, { vmid });
   await mkdir(root, { recursive: true, mode: 0o755 });
   for (const { key, value } of volumes) {
-    // The tree may have links that lead elsewhere.
+    // Resolve the path within the tree, because it may contain symlinks that point outside.
     const target = value.mp === undefined ? root : new ContainerTree(root, ids).folderOnNode(value.mp);
     await run('mount', await how({ key, value }, target));
     await translateOwners({ pid: process.pid, path: target, key }, ids, value.idmap);
@@ -94,7 +98,7 @@ export async function mountVolumes(
   return root;
 }
 
-/** Unmounts what a task has mounted for a container; no error when there is nothing. */
+/** Unmounts everything that a task has mounted for a container, if anything. */
 export async function unmountAll(paths: DataPaths, vmid: number): Promise<void> {
   const { mount } = lxcRunPaths(paths, vmid);
   const mounted = (await readMounts())

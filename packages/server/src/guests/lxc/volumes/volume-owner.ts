@@ -1,4 +1,4 @@
-/** The owner of the volumes of an existing container. */
+/** Returns the `VolumeOwner` of an existing container. */
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { requireLxcConfig } from '../config.ts';

@@ -1,4 +1,7 @@
-/** The text of a root file system or mount point: which volume, folder or device it names, what asks for a new one. */
+/**
+ * Parses and formats `rootfs` and mount point values. A value references a volume, host directory or device,
+ * or requests a new volume.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { MountPoint } from '@ryokan/api/schema/lxc-config.ts';
@@ -6,7 +9,7 @@ import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/pro
 import { msg } from '@ryokan/api/text.ts';
 import { fieldsOf } from '../config.ts';
 
-/** `mp` is absent for the root file system and for unused volumes. */
+/** `mp` is undefined for the root file system and for unused volumes. */
 export type VolumeValue = Omit<MountPoint, 'mp'> & { readonly mp?: string };
 
 export function parseVolume(key: string, text: string): VolumeValue {
@@ -24,7 +27,7 @@ export function parseVolume(key: string, text: string): VolumeValue {
   );
 }
 
-/** Of a value that somebody has damaged by hand at least its volume. */
+/** Parses a value leniently. If a manual edit has made it invalid, returns at least the volume. */
 export function salvageVolume(key: string, text: string): VolumeValue | undefined {
   const value = readVolume(key, text);
   if (value) return value;
@@ -46,13 +49,13 @@ export function formatVolume(key: string, value: VolumeValue): string {
   return formatPropertyString(fields, value as never);
 }
 
-/** What a volume value means: a volume of a storage, a folder of the node, a block device of the node. */
+/** Classifies a value as a storage volume, a host directory (`bind`) or a host block device. */
 export function volumeKind({ volume }: Pick<VolumeValue, 'volume'>): 'volume' | 'bind' | 'device' {
   if (!volume.startsWith('/')) return 'volume';
   return volume.startsWith('/dev/') ? 'device' : 'bind';
 }
 
-/** `local:8`: storage and size in GiB of a volume to be made. */
+/** Parses a request for a new volume, such as `local:8`, into the storage and the size in GiB. */
 export function newVolumeRequest({
   volume,
 }: Pick<VolumeValue, 'volume'>): { storage: string; gib: number } | undefined {

@@ -1,4 +1,7 @@
-/** Volumes of a container: made for `storage:size` with a file system, checked when they exist already, mounted. */
+/**
+ * Creates, validates and mounts container volumes. A `storage:size` value allocates a new volume with a file
+ * system.
+ */
 import { statSync } from 'node:fs';
 import { chmod, chown } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -16,14 +19,17 @@ import { demandNotForeign } from './foreign-use.ts';
 import { rootOnDisk } from './idmapped-mounts.ts';
 import { formatVolume, newVolumeRequest, parseVolume, type VolumeValue, volumeKind } from './volume-value.ts';
 
-/** The owner of the volumes. */
+/** The container that owns the volumes. */
 export interface VolumeOwner {
   readonly services: GuestServices;
   readonly vmid: number;
   readonly ids: readonly IdRange[];
 }
 
-/** Turns a value as given by a caller into the one that is stored: makes the volume that it asks for, or checks it. */
+/**
+ * Allocates the volume that a value requests, or validates the existing one. Returns the value to store in
+ * the config.
+ */
 export async function prepareVolume(
   owner: VolumeOwner,
   key: string,
@@ -36,7 +42,7 @@ export async function prepareVolume(
     return text;
   if (request) return formatVolume(key, await makeVolume(owner, key, value, request, context));
   if (volumeKind(value) === 'bind') {
-    // The rights have been checked: nobody but root@pam names folders of the node.
+    // Permissions have already been checked, and only root@pam may specify host directories.
     await grantGuestFolder(owner.services, value.volume, 'root@pam');
     return formatVolume(key, demandFolder(key, value));
   }
@@ -75,7 +81,7 @@ async function makeVolume(
       )`${key}: volumes of the storage '${request.storage}' cannot be mounted on this node. Choose another storage.`,
     );
   }
-  // Whole MiB: what a person reads in the configuration.
+  // Round up to whole MiB to keep the size in the config readable.
   const size = Math.ceil(request.gib * 1024) * 1024 ** 2;
   if (size <= 0 && format === 'raw') {
     throw new RyokanError(
@@ -97,7 +103,7 @@ async function makeVolume(
     },
   });
   await makeTree(await storage.path(volid), format, rootOnDisk(ids, value.idmap));
-  // Where nothing can limit a subvolume it has no size, whatever was asked for.
+  // Without quota support, a subvolume has no size limit, regardless of the requested size.
   const made = await storage.info(volid);
   if (made.size < size)
     context.warn(
@@ -108,7 +114,10 @@ async function makeVolume(
   return { ...value, volume: volid, size: formatSize(made.size) };
 }
 
-/** The format of new volumes of containers on a storage: one that this node can mount. Undefined when there is none. */
+/**
+ * Returns the format for new container volumes on a storage, or undefined if the storage has no format that
+ * this node can mount.
+ */
 export function containerFormat({
   imageFormats,
   localPath,
@@ -116,7 +125,7 @@ export function containerFormat({
   return localPath ? (['subvol', 'raw'] as const).find((one) => imageFormats.includes(one)) : undefined;
 }
 
-/** Makes an empty tree whose root folder belongs to the container's root. */
+/** Initializes an empty volume whose root directory belongs to the container's root user. */
 export async function makeTree(
   path: string,
   format: 'raw' | 'subvol',
@@ -128,7 +137,10 @@ export async function makeTree(
   await chown(path, root.uid, root.gid);
 }
 
-/** `keepattrs`: what is mounted gets owner and mode of the directory that it covers, when that is there. */
+/**
+ * Implements `keepattrs` by giving a mount the owner and mode of the directory that it covers, if that
+ * directory exists.
+ */
 export async function keepAttributes(tree: ContainerTree, directory: string, mounted: string): Promise<void> {
   const covered = tree.attributes(directory);
   if (!covered) return;
@@ -169,8 +181,8 @@ async function checkVolume(
 }
 
 /**
- * Arguments of mount(8) that mount a value on `target`. Device nodes on a volume mean nothing, unless it is the root
- * file system of a privileged container.
+ * Returns the mount(8) arguments that mount a value on `target`. Device nodes on a volume are not usable,
+ * except on the root file system of a privileged container.
  */
 export async function mountArguments(
   { services }: Pick<VolumeOwner, 'services'>,
@@ -193,7 +205,7 @@ export async function mountArguments(
   const options = (value.mountoptions ?? '').split(';').filter(Boolean);
   if (stats.isDirectory()) {
     if (value.ro) options.push('ro');
-    // Of a directory of the node also what is mounted in it.
+    // Bind host directories recursively to include their submounts.
     const bind = kind === 'bind' ? '--rbind' : '--bind';
     return [bind, ...(options.length > 0 ? ['-o', options.join(',')] : []), path, target];
   }

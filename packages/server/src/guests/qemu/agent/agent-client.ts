@@ -1,6 +1,7 @@
 /**
- * Client of the QEMU guest agent (https://www.qemu.org/docs/master/interop/qemu-ga-ref.html). QEMU lets one client at a
- * time onto the agent's channel, so a session lasts for what belongs together and no longer; agent.ts queues them.
+ * Client for the QEMU guest agent (https://www.qemu.org/docs/master/interop/qemu-ga-ref.html). QEMU allows
+ * only one client on the agent's channel at a time, so each session covers just one group of related
+ * commands. agent.ts queues the sessions.
  */
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +10,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { type JsonValue, limited, type QmpArguments } from '../qmp/client.ts';
 import { connectUnix, readLines } from '../qmp/json-socket.ts';
 
-/** The agent refused a command. `agentClass` is `CommandNotFound`, `GenericError`, … */
+/**
+ * The agent rejected a command. `agentClass` is the error class, such as `CommandNotFound` or `GenericError`.
+ */
 export class AgentError extends RyokanError {
   readonly command: string;
   readonly agentClass: string;
@@ -25,24 +28,28 @@ export class AgentError extends RyokanError {
 }
 
 export interface AgentCallOptions {
-  /** Milliseconds; default 10 s. The agent may still carry the command out after that. */
+  /** Timeout in milliseconds. Defaults to 10 s. The agent may still execute the command after the timeout. */
   readonly timeout?: number;
   readonly signal?: AbortSignal;
 }
 
 export interface AgentSocketOptions extends AgentCallOptions {
-  /** A command that an agent which does not answer shall find when it comes to it. */
+  /**
+   * Command to leave queued on the channel if the handshake fails, so that an unresponsive agent runs it once
+   * it recovers.
+   */
   readonly leave?: string;
 }
 
-/** A connection that is in step with the agent. */
+/** A synchronized connection to the agent. */
 export interface AgentSession {
   /**
-   * Runs one command and returns its `return` member (`null` for those that answer nothing). Rejects with AgentError,
-   * 'state' when the agent goes away, 'failed' when the command takes too long; the session is over after the latter two.
+   * Runs a command and returns its `return` member, or `null` for commands that send no response. Rejects
+   * with AgentError, with 'state' if the agent disconnects, or with 'failed' on timeout. After a disconnect
+   * or timeout, the session is unusable.
    */
   call<T = JsonValue>(command: string, args?: QmpArguments, options?: AgentCallOptions): Promise<T>;
-  /** Sends a command and waits for nothing: the agent works on it when it comes to it. */
+  /** Sends a command without waiting for a response. The agent executes it after any earlier commands. */
   send(command: string, args?: QmpArguments): void;
 }
 
@@ -51,7 +58,10 @@ interface AgentMessage {
   readonly error?: { readonly class: string; readonly desc: string };
 }
 
-/** Commands that answer only when they fail, and how long they may take to say so (ms): suspending asks around first. */
+/**
+ * Commands that respond only on failure, and how long to wait for that failure in ms. Suspend commands take
+ * longer because the agent first probes for support.
+ */
 const silentOnSuccess: ReadonlyMap<string, number> = new Map([
   ['guest-shutdown', 1_000],
   ['guest-suspend-disk', 5_000],
@@ -59,14 +69,15 @@ const silentOnSuccess: ReadonlyMap<string, number> = new Map([
   ['guest-suspend-hybrid', 5_000],
 ]);
 
-/** How long the agent may take to answer the first handshake (ms); an agent that is there does so in a few. */
+/** Timeout for the initial handshake. A running agent responds within a few milliseconds. */
 const syncTimeout = 3_000;
 
 const defaultTimeout = 10_000;
 
 /**
- * Connects to the agent's socket and runs `work`. `timeout` (ms) is for connection and handshake. Rejects with
- * RyokanError 'state' "QEMU guest agent is not running" when there is no socket or nobody answers.
+ * Connects to the agent's socket and runs `work`. `timeout` (ms) applies to the connection and the handshake.
+ * Rejects with RyokanError 'state' "QEMU guest agent is not running" if the socket is missing or the agent
+ * does not respond.
  */
 export async function withAgentSocket<T>(
   socketPath: string,
@@ -88,18 +99,19 @@ export async function withAgentSocket<T>(
     return await work(channel);
   } finally {
     if (channel.owesAnswer) await sleep(lingerTime);
-    // Ends it behind what was sent last; a connection that the other side has given up is gone already.
+    // Close after pending writes are flushed. If the peer has closed the connection, the socket is already
+    // destroyed.
     socket.destroySoon();
   }
 }
 
 /**
- * How long a connection stays after a command whose answer nobody waits for (ms): QEMU hands the bytes on as fast as the
- * guest takes them, and drops the rest when the connection ends.
+ * How long to keep the connection open after a command whose response is not awaited. QEMU forwards data only
+ * as fast as the guest reads it and discards unread data on disconnect.
  */
 const lingerTime = 1_000;
 
-/** The text that clients match on. */
+/** Returns the "not running" error. Clients match on its message text. */
 export function agentNotRunning(cause?: unknown): RyokanError {
   return new RyokanError('state', msg('qemu.agentNotRunning')`QEMU guest agent is not running`, { cause });
 }
@@ -107,7 +119,7 @@ export function agentNotRunning(cause?: unknown): RyokanError {
 class AgentChannel implements AgentSession {
   private synced = false;
   private receiver: ((message: AgentMessage) => void) | undefined;
-  /** Why no further command can be sent: the answer to an earlier one is still to come. */
+  /** Error message for further commands, set when the response to an earlier command is still outstanding. */
   private outOfStep: string | undefined;
   private readonly ended: Promise<void>;
   private readonly socket: Socket;
@@ -119,17 +131,20 @@ class AgentChannel implements AgentSession {
     socket.on('error', () => {});
     this.ended = new Promise((resolve) => socket.once('close', () => resolve()));
     readLines(socket, (line) => {
-      // The 0xFF before the answer to the handshake ends whatever was left over from an earlier client.
+      // The handshake response starts with 0xFF. Anything before that is left over from an earlier client.
       const text = this.synced ? line : line.slice(line.lastIndexOf('\uFFFD') + 1);
       try {
         this.receiver?.(JSON.parse(text) as AgentMessage);
       } catch {
-        // A rest of an answer that an earlier client did not wait for.
+        // Ignore fragments of a response that an earlier client did not wait for.
       }
     });
   }
 
-  /** Brings both sides to the start of a message: a 0xFF makes the agent drop half a command, the id marks the answer. */
+  /**
+   * Synchronizes both sides to a message boundary. The 0xFF byte makes the agent discard any partial command,
+   * and the random ID identifies the response.
+   */
   async sync(timeout: number, signal?: AbortSignal): Promise<void> {
     const id = 1 + Math.floor(Math.random() * 0x7fffffff);
     const answered = this.receive((message) => message.return === id);
@@ -170,7 +185,7 @@ class AgentChannel implements AgentSession {
     }
   }
 
-  /** The last command has had no answer, and its receiver is there. */
+  /** True if the last command has had no response and the connection is still open. */
   get owesAnswer(): boolean {
     return this.sent > this.answered && !this.socket.destroyed;
   }
@@ -180,12 +195,12 @@ class AgentChannel implements AgentSession {
     this.socket.write(encode(command, args));
   }
 
-  /** No answer, or an end of the connection, is success here. */
+  /** Waits for an error response. No response within `grace`, or a disconnect, counts as success. */
   private unlessFailed(answered: Promise<AgentMessage>, grace: number): Promise<AgentMessage> {
     return Promise.race([answered.catch((): AgentMessage => ({ return: null })), silence(grace)]);
   }
 
-  /** The next message that fits; rejects when the connection ends first. */
+  /** Resolves to the next matching message. Rejects if the connection closes first. */
   private receive(fits: (message: AgentMessage) => boolean): Promise<AgentMessage> {
     const found = new Promise<AgentMessage>((resolve, reject) => {
       this.receiver = (message) => {
@@ -193,7 +208,7 @@ class AgentChannel implements AgentSession {
       };
       void this.ended.then(() => reject(agentNotRunning()));
     });
-    // A silent command may end before anyone waits for this.
+    // Avoid an unhandled rejection if the connection closes before anything awaits this promise.
     found.catch(() => {});
     return found;
   }

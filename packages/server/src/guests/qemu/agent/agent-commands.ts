@@ -1,7 +1,7 @@
-/** Guest agent operations that are more than one command with its answer: processes, files, frozen file systems. */
+/** Guest agent operations that need more than a single request: processes, files and file system freezing. */
 import type { AgentSession } from './agent-client.ts';
 
-/** Starts a program in the guest; returns its process id there. Its output is kept for `execStatus`. */
+/** Starts a program in the guest and returns its guest PID. The output is captured for `execStatus`. */
 export async function execInGuest(
   agent: AgentSession,
   command: readonly string[],
@@ -27,7 +27,7 @@ interface ExecAnswer {
   readonly 'err-truncated'?: boolean;
 }
 
-/** As the public API has it: output decoded, booleans as 0 and 1. */
+/** Exec status in the public API format, with decoded output and booleans as 0 or 1. */
 export interface ExecStatus {
   exited: 0 | 1;
   exitcode?: number;
@@ -38,10 +38,12 @@ export interface ExecStatus {
   'err-truncated'?: 0 | 1;
 }
 
-/** How long an answer with output may take (ms): the agent keeps up to 16 MiB of each stream. */
+/** Timeout for a response that includes output. The agent buffers up to 16 MiB per stream. */
 const outputTimeout = 60_000;
 
-/** State of a program started by execInGuest. The agent forgets an ended one after telling of it once. */
+/**
+ * Returns the status of a program started by `execInGuest`. The agent reports an exited program only once.
+ */
 export async function execStatus(agent: AgentSession, pid: number): Promise<ExecStatus> {
   const answer = await agent.call<ExecAnswer>('guest-exec-status', { pid }, { timeout: outputTimeout });
   const status: ExecStatus = { exited: bit(answer.exited) };
@@ -58,23 +60,26 @@ export async function execStatus(agent: AgentSession, pid: number): Promise<Exec
 
 const bit = (value: boolean): 0 | 1 => (value ? 1 : 0);
 
-/** Bytes of a guest as JSON text: UTF-8 where it is, else one character a byte, so that nothing is lost. */
+/**
+ * Decodes guest data for a JSON response. Uses UTF-8 if the data is valid UTF-8 and otherwise Latin-1, so
+ * that no bytes are lost.
+ */
 export function textOf(bytes: Buffer): string {
   const text = bytes.toString('utf8');
   return Buffer.from(text).equals(bytes) ? text : bytes.toString('latin1');
 }
 
-/** Bytes that the agent is asked for at once. */
+/** Maximum number of bytes per read request. */
 const chunkSize = 1024 * 1024;
 
 export interface FileRange {
   readonly path: string;
-  /** Bytes. */
+  /** Offset in bytes. */
   readonly offset: number;
   readonly count: number;
 }
 
-/** Reads a part of a file of the guest. `truncated`: there is more behind it. */
+/** Reads part of a file in the guest. `truncated` is true if more data follows. */
 export async function readGuestFile(
   agent: AgentSession,
   { path, offset, count }: FileRange,
@@ -91,7 +96,8 @@ export async function readGuestFile(
       left -= chunk.bytes.length;
       eof = chunk.eof || chunk.bytes.length === 0;
     }
-    // What ended with the last byte asked for has not said that it is at its end.
+    // The agent does not report EOF if the file ends exactly at the requested length, so try to read one more
+    // byte.
     const truncated = !eof && (await readChunk(agent, handle, 1)).bytes.length > 0;
     return { content: Buffer.concat(chunks), truncated };
   } finally {
@@ -108,7 +114,7 @@ async function readChunk(
   return { bytes: Buffer.from(answer['buf-b64'], 'base64'), eof: answer.eof };
 }
 
-/** Replaces a file of the guest; `content` is base64. */
+/** Overwrites a file in the guest. `content` is base64-encoded. */
 export async function writeGuestFile(agent: AgentSession, path: string, content: string): Promise<void> {
   const handle = await agent.call<number>('guest-file-open', { path, mode: 'wb' });
   try {
@@ -117,25 +123,28 @@ export async function writeGuestFile(agent: AgentSession, path: string, content:
     await closeQuietly(agent, handle);
     throw error;
   }
-  // Here the guest says that its disk is full.
+  // Do not ignore close errors, because that is when the guest reports a full disk.
   await agent.call('guest-file-close', { handle });
 }
 
-/** The error that matters has been said; a session that is out of step cannot close anything. */
+/**
+ * Closes a handle and ignores errors. They would mask the original error, and a desynchronized session cannot
+ * close anything.
+ */
 async function closeQuietly(agent: AgentSession, handle: number): Promise<void> {
   await agent.call('guest-file-close', { handle }).catch(() => {});
 }
 
-/** How long freezing may take (ms): the guest writes out all that it holds in memory. */
+/** Timeout for freezing, during which the guest flushes all dirty data. */
 export const freezeTimeout = 10 * 60_000;
-/** Thawing is done at once on Linux; Windows takes its time. */
+/** Timeout for thawing, which is instant on Linux but slow on Windows. */
 export const thawTimeout = 3 * 60_000;
 
 export const thawCommand = 'guest-fsfreeze-thaw';
 
 /**
- * Freezes the file systems of the guest; returns how many. When it fails or takes too long they are thawed again, as soon
- * as the agent comes to it: a guest is never left frozen by somebody who has given up on it.
+ * Freezes the guest's file systems and returns their number. On failure or timeout, queues a thaw command, so
+ * that the guest is never left frozen after the caller has given up.
  */
 export async function freezeFileSystems(
   agent: AgentSession,
@@ -150,15 +159,15 @@ export async function freezeFileSystems(
   }
 }
 
-/** Lets the guest write again; returns how many file systems were frozen. */
+/** Thaws the guest's file systems and returns how many were frozen. */
 export function thawFileSystems(agent: AgentSession, timeout = thawTimeout): Promise<number> {
   return agent.call<number>(thawCommand, {}, { timeout });
 }
 
-/** How long it may take (ms): hashes of passwords are slow on purpose, more so in a busy guest. */
+/** Timeout for setting a password. Password hashing is deliberately slow, especially in a busy guest. */
 const passwordTimeout = 60_000;
 
-/** Sets the password of a user of the guest; `crypted`: it is a crypt(3) hash already. */
+/** Sets the password of a user in the guest. `crypted` means that the password is already a crypt(3) hash. */
 export async function setGuestPassword(
   agent: AgentSession,
   { username, password, crypted }: { username: string; password: string; crypted: boolean },

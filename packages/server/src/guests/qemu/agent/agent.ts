@@ -1,4 +1,4 @@
-/** The guest agent of a running QEMU guest: one caller at a time, the others wait. */
+/** Serializes access to the guest agent of a running VM. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { machineFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -12,16 +12,19 @@ import { qemuRunPaths } from '../run-paths.ts';
 import { type AgentSession, agentNotRunning, withAgentSocket } from './agent-client.ts';
 
 export interface AgentAccess {
-  /** Milliseconds to wait until other callers are done; default 10 s. */
+  /** Maximum time to wait for other callers to finish. Defaults to 10 s. */
   readonly patience?: number;
   readonly signal?: AbortSignal;
-  /** See AgentSocketOptions. */
+  /** See `AgentSocketOptions`. */
   readonly leave?: string;
-  /** To ask QEMU whether an agent has opened the channel: without one the answer comes at once, not after seconds. */
+  /**
+   * Used to ask QEMU whether an agent has opened the channel, so that a missing agent fails immediately
+   * instead of after a timeout.
+   */
   readonly qmp?: () => Promise<QmpClient>;
 }
 
-/** Throws 'state' unless the guest runs and was given an agent's channel. */
+/** Throws 'state' unless the VM is running and has a guest agent channel. */
 export function demandAgent(services: GuestServices, vmid: number): void {
   demandRunning(services, vmid);
   if (hasAgent(services, vmid)) return;
@@ -32,8 +35,8 @@ export function demandAgent(services: GuestServices, vmid: number): void {
 }
 
 /**
- * Throws 'state' when nothing could wake the guest from a sleep that begins inside it: without ACPI S3 Linux falls asleep
- * in a way of which QEMU knows nothing.
+ * Throws 'state' if the VM could not be woken from a guest-initiated suspend. Without ACPI S3, Linux enters a
+ * sleep state that QEMU is unaware of.
  */
 export function demandWakeable(services: GuestServices, vmid: number): void {
   const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
@@ -49,9 +52,9 @@ export function demandWakeable(services: GuestServices, vmid: number): void {
 }
 
 /**
- * Runs `work` with the agent of a guest. Commands of one session come one after the other, with those of nobody else in
- * between, whichever process asks. Rejects with 'state': the VM does not run, it has no agent configured, none runs in
- * the guest, or others keep it busy.
+ * Runs `work` with exclusive access to the guest agent. No other caller, in any process, can interleave
+ * commands with the session. Rejects with 'state' if the VM is not running, or if the agent is not
+ * configured, not running or busy.
  */
 export async function withGuestAgent<T>(
   services: GuestServices,
@@ -88,12 +91,12 @@ export async function withGuestAgent<T>(
   }
 }
 
-/** Name of the agent's channel on the command line, see guests/qemu/command-line/devices/ports.ts. */
+/** ID of the agent's chardev on the QEMU command line. See guests/qemu/command-line/devices/ports.ts. */
 const channelName = 'qga0';
-/** How long QEMU may take to say whether the channel is open (ms). */
+/** Timeout for asking QEMU whether the channel is open. */
 const questionTimeout = 2_000;
 
-/** Throws 'state' when no program in the guest has the channel open. */
+/** Throws 'state' if no program in the guest has opened the channel. */
 async function demandOpenChannel(connect: () => Promise<QmpClient>): Promise<void> {
   let open: boolean | undefined;
   try {
@@ -105,7 +108,7 @@ async function demandOpenChannel(connect: () => Promise<QmpClient>): Promise<voi
     );
     open = channels.find((one) => one.label === channelName)?.['frontend-open'];
   } catch {
-    // QEMU itself does not answer; the agent may.
+    // QMP is unresponsive, but the agent may still work.
     return;
   }
   if (open === undefined) {

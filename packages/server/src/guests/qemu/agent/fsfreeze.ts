@@ -1,4 +1,6 @@
-/** Work on a running guest whose file systems are frozen by its agent, so that they are clean in a copy of its disks. */
+/**
+ * Freezes a running VM's file systems through the guest agent, so that they are clean in a copy of its disks.
+ */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -13,15 +15,15 @@ import { withGuestAgent } from './agent.ts';
 import type { AgentSession } from './agent-client.ts';
 import { freezeFileSystems, thawCommand, thawFileSystems } from './agent-commands.ts';
 
-/** Thaws a guest whose task died: `{ vmid }`. */
+/** Thaws a VM's file systems after its task was interrupted. Arguments: `{ vmid }`. */
 export const thawUndo = 'guest.thaw';
 
-/** How long the agent may take to freeze (ms): the guest writes out what it holds in memory. */
+/** Timeout for the freeze command, during which the guest flushes its cached writes to disk. */
 const freezePatience = 60_000;
-/** How long thawing may take (ms); an agent that comes to it later does it then. */
+/** Timeout for the thaw command. A busy agent still executes the command after the timeout. */
 const thawPatience = 30_000;
 
-/** Is there an agent configured that may freeze file systems? */
+/** Returns true if the guest agent is enabled and allowed to freeze file systems. */
 function mayFreeze(services: GuestServices, vmid: number): boolean {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const agent = optionOf(readQemuConfig(file.properties).config, 'agent', agentFields);
@@ -29,9 +31,11 @@ function mayFreeze(services: GuestServices, vmid: number): boolean {
 }
 
 /**
- * Runs `work` while the guest's file systems are frozen; they are thawed whatever happens. Returns false when they could
- * not be frozen: the log says why, as a warning when an agent is there, and `work` has not run. An agent that is not there
- * costs seconds, one that hangs while it freezes a minute.
+ * Runs `work` with the guest's file systems frozen, and always thaws them afterward.
+ *
+ * Returns false without running `work` if the freeze fails. The reason is logged, as a warning if the agent
+ * was reachable. Detecting an absent agent takes a few seconds, and an agent that hangs while freezing times
+ * out after a minute.
  */
 export async function whileFrozen(
   services: GuestServices,
@@ -77,8 +81,8 @@ export async function whileFrozen(
 }
 
 /**
- * Undo: thaws the file systems; no error when there is nothing to thaw. An agent that does not answer may still be
- * freezing them for the task that died: it finds the command to thaw behind that.
+ * Undo step that thaws the file systems. Succeeds if nothing is frozen. An unresponsive agent may still be
+ * executing the interrupted task's freeze, so the thaw command is left queued for it.
  */
 export async function thawGuest(services: GuestServices, vmid: number): Promise<void> {
   if (!isRunning(services.paths, vmid)) return;

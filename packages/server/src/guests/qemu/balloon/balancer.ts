@@ -1,4 +1,4 @@
-/** Keeps up what guests say of their memory, and moves their balloons so that the node has enough of it. */
+/** Polls guest memory statistics and adjusts the balloons to keep the node's memory usage at its target. */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { Logger } from '../../../host/log.ts';
 import type { GuestSummary } from '../../guest-index.ts';
@@ -6,17 +6,20 @@ import type { QemuMonitor, RunningGuest } from '../monitor/monitor.ts';
 import { type BalloonFigures, readBalloon } from './figures.ts';
 import { type BalloonGuest, balloonTargets, type HostMemory } from './targets.ts';
 
-/** A driver that has not reported for this long (seconds) does nothing about its balloon either. */
+/**
+ * Maximum age of a balloon driver's report. A driver that has stopped reporting does not react to balloon
+ * changes either.
+ */
 const freshReport = 60;
 
 export interface BalancerSources {
   readonly monitor: QemuMonitor;
   readonly guest: (vmid: number) => GuestSummary | undefined;
   readonly host: () => HostMemory;
-  /** The share of the node's memory that is to be in use, 0..1. */
+  /** Target memory usage of the node, as a fraction from 0 to 1. */
   readonly target: () => number;
   readonly log: Logger;
-  /** Called after the figures of a guest have changed. */
+  /** Called after a guest's memory statistics have been updated. */
   readonly onFigures: (vmid: number) => void;
 }
 
@@ -26,18 +29,21 @@ export class Balancer {
 
   constructor(private readonly sources: BalancerSources) {}
 
-  /** As of the last round; undefined for guests without a balloon and those that do not run. */
+  /** Returns the statistics from the last poll, or undefined if the guest is stopped or has no balloon. */
   figures(vmid: number): BalloonFigures | undefined {
     return this.sources.monitor.get(vmid) ? this.known.get(vmid) : undefined;
   }
 
-  /** Bytes that the guest itself uses, without its caches; undefined as long as it has not told. */
+  /** Returns the bytes that the guest uses, excluding caches. Undefined until the guest has sent a report. */
   usedMemory(vmid: number): number | undefined {
     const report = this.figures(vmid)?.report;
     return report && report.total - report.free;
   }
 
-  /** Asks all guests, then moves their balloons. Never rejects; a round that is still at work is not joined by another. */
+  /**
+   * Polls all guests and then adjusts their balloons. Never rejects. Does nothing if the previous round is
+   * still running.
+   */
   async round(): Promise<void> {
     if (this.busy) return;
     this.busy = true;
@@ -60,7 +66,7 @@ export class Balancer {
       else this.known.delete(vmid);
       this.sources.onFigures(vmid);
     } catch {
-      // It has just ended, or hangs, which shows elsewhere.
+      // QEMU has just exited or is hung, which is reported elsewhere.
     }
   }
 
@@ -78,14 +84,14 @@ export class Balancer {
     }
   }
 
-  /** What may be done with a guest's memory; undefined when it is to be left alone. */
+  /** Returns the guest's ballooning limits, or undefined if its memory must not be adjusted. */
   private movable({ vmid, watch }: RunningGuest): BalloonGuest | undefined {
     const guest = this.sources.guest(vmid);
     const figures = this.known.get(vmid);
     const min = guest?.balloon;
     if (!guest || min === undefined || min === 0 || min >= guest.maxmem || guest.shares === 0)
       return undefined;
-    // A task that saves or moves its memory needs it unchanged.
+    // Skip locked guests, because a task that saves or migrates memory needs its size to stay constant.
     if (watch?.qmpstatus !== 'running' || watch.silent || guest.lock !== undefined || !figures?.report)
       return undefined;
     if (Date.now() / 1000 - figures.report.time > freshReport) return undefined;

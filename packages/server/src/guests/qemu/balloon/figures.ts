@@ -1,18 +1,21 @@
-/** What a guest's balloon driver says of its memory (QEMU's docs, "Virtio balloon memory statistics"). */
+/**
+ * Reads the memory statistics of a guest's balloon driver. See "Virtio balloon memory statistics" in the QEMU
+ * docs.
+ */
 import { type QmpClient, QmpError } from '../qmp/client.ts';
 
-/** All sizes in bytes. */
+/** All sizes are in bytes. */
 export interface BalloonFigures {
-  /** What the guest has at present: its memory without what the balloon took. */
+  /** Current memory of the guest, excluding what the balloon has reclaimed. */
   readonly actual: number;
-  /** What its driver reports; undefined as long as it has not. */
+  /** Latest report from the driver. Undefined until the first one arrives. */
   readonly report?: BalloonReport;
 }
 
 export interface BalloonReport {
-  /** Seconds since the epoch. */
+  /** Time of the report, in seconds since the epoch. */
   readonly time: number;
-  /** Memory that the guest's system manages, and what it could still use without swapping. */
+  /** Memory managed by the guest OS. `free` is how much of it can still be used without swapping. */
   readonly total: number;
   readonly free: number;
   readonly swapIn?: number;
@@ -21,10 +24,12 @@ export interface BalloonReport {
   readonly minorFaults?: number;
 }
 
-/** How long QEMU may take (ms): one guest that hangs must not hold up the others for long. */
+/** Timeout for QMP queries, so that one hung guest does not delay the others for long. */
 const patience = 2000;
 
-/** Undefined for a guest without a balloon. Rejects when QEMU does not answer. */
+/**
+ * Returns the balloon statistics, or undefined if the guest has no balloon. Rejects if QEMU does not respond.
+ */
 export async function readBalloon(qmp: QmpClient): Promise<BalloonFigures | undefined> {
   try {
     const [{ actual }, stats] = await Promise.all([
@@ -38,7 +43,7 @@ export async function readBalloon(qmp: QmpClient): Promise<BalloonFigures | unde
     const report = parseStats(stats);
     return report ? { actual, report } : { actual };
   } catch (error) {
-    // No device, or one whose driver has not begun.
+    // There is no balloon device, or its driver has not started.
     if (error instanceof QmpError) return undefined;
     throw error;
   }
@@ -47,7 +52,7 @@ export async function readBalloon(qmp: QmpClient): Promise<BalloonFigures | unde
 export interface GuestStats {
   /** 0 before the first report. */
   readonly 'last-update': number;
-  /** Numbers that the driver does not know are 2^64 - 1, or -1. */
+  /** Unknown values are reported as 2^64 - 1 or -1. */
   readonly stats: Readonly<Record<string, number>>;
 }
 
@@ -57,7 +62,7 @@ export function parseStats({ 'last-update': time, stats }: GuestStats): BalloonR
     return number === undefined || number < 0 || number > Number.MAX_SAFE_INTEGER ? undefined : number;
   };
   const total = value('total-memory');
-  // Caches are there to be given up: older drivers do not tell what is available.
+  // Prefer available memory, which includes reclaimable caches. Older drivers report only free memory.
   const free = value('available-memory') ?? value('free-memory');
   if (time === 0 || total === undefined || free === undefined) return undefined;
   const optional = {

@@ -3,7 +3,7 @@ import { type BalloonGuest, balloonTargets, type HostMemory } from './targets.ts
 
 const mib = 1024 * 1024;
 const gib = 1024 * mib;
-/** 80 % of 10 GiB are 8192 MiB. */
+/** The target of 80% of 10 GiB is 8192 MiB. */
 const host = (usedMib: number): HostMemory => ({ total: 10 * gib, used: usedMib * mib });
 const guest = (vmid: number, actual: number, shares = 1000, min = 512, max = 4096): BalloonGuest => ({
   vmid,
@@ -17,7 +17,10 @@ const targets = (usedMib: number, ...guests: BalloonGuest[]) =>
     [...balloonTargets(host(usedMib), guests, 0.8)].map(([vmid, size]) => [vmid, size / mib]),
   );
 
-/** Rounds in which the node's use follows the guests at once. */
+/**
+ * Runs balancing rounds until the sizes converge, assuming that host memory usage follows the guests
+ * immediately.
+ */
 function settle(others: number, guests: BalloonGuest[], rounds = 200): number[] {
   let now = guests;
   for (let round = 0; round < rounds; round++) {

@@ -1,16 +1,17 @@
 /**
- * Automatic ballooning: who gives memory back when the node runs short of it, and who gets it when there is some. Each
- * guest keeps its minimum; what is above that is divided by the guests' shares. Pure.
+ * Pure functions that compute balloon sizes for automatic ballooning. Guests shrink when the node is short of
+ * memory and grow when it has some to spare. Each guest keeps its minimum, and the remainder is divided by
+ * shares.
  */
 
-/** All sizes in bytes. */
+/** All sizes are in bytes. */
 export interface BalloonGuest {
   readonly vmid: number;
-  /** What it has now, and the limits in which that may change. */
+  /** Current size, which may vary between `min` and `max`. */
   readonly actual: number;
   readonly min: number;
   readonly max: number;
-  /** Weight against the others. */
+  /** Weight relative to the other guests. */
   readonly shares: number;
 }
 
@@ -20,12 +21,15 @@ export interface HostMemory {
 }
 
 const mib = 1024 * 1024;
-/** A balloon moves by this much in one round: a guest has to find the memory, and the next round sees what came of it. */
+/** Maximum change per round. A guest needs time to free memory, and the next round sees the result. */
 const step = 100 * mib;
-/** Less is not worth a change: it would never come to rest. */
+/** Smaller changes are skipped so that the sizes converge. */
 const smallest = 10 * mib;
 
-/** New sizes by VMID, for those that change. `target` is the share of the node's memory that is to be in use, 0..1. */
+/**
+ * Returns the new sizes by VMID, only for guests that change. `target` is the node's target memory usage as a
+ * fraction from 0 to 1.
+ */
 export function balloonTargets(
   host: HostMemory,
   guests: readonly BalloonGuest[],
@@ -37,7 +41,7 @@ export function balloonTargets(
   let toGive = Math.max(0, spare);
   for (const [index, { vmid, actual }] of guests.entries()) {
     const difference = Math.min((wanted[index] ?? actual) - actual, step, toGive);
-    // Memory that one guest still has to give is not there for another before the next round.
+    // Memory that one guest has yet to release is not available to another until the next round.
     const change = Math.max(difference, -step);
     if (Math.abs(change) < smallest && !reaches(guests[index], wanted[index], change)) continue;
     toGive -= Math.max(0, change);
@@ -46,13 +50,19 @@ export function balloonTargets(
   return changes;
 }
 
-/** A last small piece up to the whole memory, or down to the minimum, is worth it. */
+/**
+ * Returns whether a change takes the guest exactly to its minimum or maximum. Such a change is made even if
+ * it is small.
+ */
 function reaches(guest: BalloonGuest | undefined, wanted: number | undefined, change: number): boolean {
   if (!guest || Math.abs(change) < mib || guest.actual + change !== wanted) return false;
   return wanted === guest.min || wanted === guest.max;
 }
 
-/** The size for each guest: its minimum and its part of `pool`. What one has no room for goes to the others. */
+/**
+ * Returns each guest's size: its minimum plus its share of `pool`. Anything above a guest's maximum is
+ * redistributed to the others.
+ */
 function divide(guests: readonly BalloonGuest[], pool: number): number[] {
   const sizes = guests.map(({ min }) => min);
   let left = Math.max(0, pool);

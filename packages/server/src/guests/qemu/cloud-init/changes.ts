@@ -1,6 +1,7 @@
 /**
- * What has changed since the image was made. The document keeps it in its section [special:cloudinit], as Proxmox VE
- * does: values that the image has and the configuration no more, and under `added` the keys that the image knows not.
+ * Tracks config changes made since the cloud-init image was generated. As in Proxmox VE, they are stored in
+ * the [special:cloudinit] section of the config file. The section holds the image's value for each key that
+ * was changed or deleted, and `added` lists the keys that are not in the image yet.
  */
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { qemuIpconfigKeys, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -8,24 +9,27 @@ import type { ConfigProperties, GuestConfigFile } from '../../core/config/config
 import { shownValue } from '../config-change.ts';
 import { cloudInitKey } from './drive.ts';
 
-/** Keys that say nothing but what goes into the image. */
+/** Config keys that are used only to generate the image. */
 export const cloudInitKeys: readonly string[] = [
   ...['cicustom', 'cipassword', 'citype', 'ciuser', 'ciupgrade', 'nameserver', 'searchdomain', 'sshkeys'],
   ...qemuIpconfigKeys,
 ];
 
-/** And others that it depends on: host name and MAC addresses. */
+/** All keys that affect the image, including those that supply the host name and MAC addresses. */
 const recordedKeys: readonly string[] = [...cloudInitKeys, 'name', ...qemuNetKeys];
 
 const section = 'cloudinit';
 
-/** The value of a key when the image was made. */
+/** Returns the value that a key had when the image was generated. */
 function imageValue(recorded: ConfigProperties, present: ConfigProperties, key: string): string | undefined {
   if (splitList(recorded.added ?? '').includes(key)) return undefined;
   return recorded[key] ?? present[key];
 }
 
-/** `after` with the record of what the image does not know yet, given the document before the change. */
+/**
+ * Returns `after` with an updated record of the changes that are not in the image yet. `before` is the config
+ * file before the change.
+ */
 export function recordChanges(before: GuestConfigFile, after: GuestConfigFile): GuestConfigFile {
   if (cloudInitKey(after.properties) === undefined) return withoutRecord(after);
   const old = before.special[section] ?? {};
@@ -45,7 +49,7 @@ export function recordChanges(before: GuestConfigFile, after: GuestConfigFile): 
 export const hasChanges = (file: GuestConfigFile): boolean =>
   Object.keys(file.special[section] ?? {}).length > 0;
 
-/** The document once the image has been made: nothing is left to record. */
+/** Returns the config file with the change record cleared, as it should be after the image is regenerated. */
 export function withoutRecord(file: GuestConfigFile): GuestConfigFile {
   if (file.special[section] === undefined) return file;
   const { [section]: _record, ...special } = file.special;
@@ -54,16 +58,16 @@ export function withoutRecord(file: GuestConfigFile): GuestConfigFile {
 
 export interface CloudInitRow {
   key: string;
-  /** As it is in the image. */
+  /** The value in the current image. */
   value?: string;
-  /** As it will be. */
+  /** The value that the next image will contain. */
   pending?: string;
   delete?: number;
 }
 
 /**
- * One row for each key that the image knows or will know. Host name and network devices show only when they have
- * changed.
+ * Returns one row for each key in the current or next image. The host name and network devices are listed
+ * only if they have changed.
  */
 export function cloudInitRows({ properties, special }: GuestConfigFile): CloudInitRow[] {
   const recorded = special[section] ?? {};

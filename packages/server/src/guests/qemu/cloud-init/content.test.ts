@@ -1,4 +1,7 @@
-/** The files of cloud-init images, word by word: what existing guests hash into their instance id. */
+/**
+ * Checks the exact text of the generated cloud-init files, because the instance IDs of existing guests are
+ * hashes of that text.
+ */
 import { createHash } from 'node:crypto';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { describe, expect, it, test } from 'vitest';
@@ -123,7 +126,7 @@ describe('several network devices', () => {
     ipconfig0: 'ip=dhcp,ip6=dhcp',
     ipconfig2: 'ip6=auto',
     ipconfig10: 'ip=192.0.2.5/25,ip6=manual',
-    // Of a network device that is not there.
+    // There is no matching net7 device.
     ipconfig7: 'ip=dhcp',
     nameserver: '192.0.2.53',
     searchdomain: 'a.example b.example',
@@ -171,7 +174,7 @@ auto eth1
 iface eth1 inet dhcp
 ${mac1}iface eth1 inet6 auto
 ${mac1}`;
-    // The addresses are no part of the identity: Proxmox VE does not write them.
+    // MAC addresses are excluded from the instance ID because Proxmox VE does not write them.
     const mac = (last: string) => `        hwaddress ether bc:24:11:00:00:${last}\n`;
     const id = createHash('sha1')
       .update(webUser + network('', ''))

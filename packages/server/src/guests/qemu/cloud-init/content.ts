@@ -1,4 +1,4 @@
-/** The files of a cloud-init image, for each kind of data source. Pure: nothing is read or written here. */
+/** Generates the files of a cloud-init image for each data source type. This module does no I/O. */
 
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -11,16 +11,16 @@ import type { CloudInitSettings } from './settings.ts';
 import { hiddenPassword, userData } from './user-data.ts';
 
 export interface CloudInitContent {
-  /** Label of the file system, by which the guest finds it. */
+  /** File system label that the guest uses to find the image. */
   readonly label: 'cidata' | 'config-2' | 'CONTEXT';
-  /** Content by path. */
+  /** File contents, keyed by path. */
   readonly files: Readonly<Record<string, FileContent>>;
 }
 
-/** Bytes are a snippet that is no text, such as a packed one. */
+/** A Buffer holds a binary snippet, such as a compressed file. */
 export type FileContent = string | Buffer;
 
-/** Files of the caller's own in place of the generated ones (key `cicustom`). */
+/** User-supplied files that replace the generated ones (config key `cicustom`). */
 export interface CustomFiles {
   readonly user?: FileContent;
   readonly network?: FileContent;
@@ -28,10 +28,10 @@ export interface CustomFiles {
   readonly vendor?: FileContent;
 }
 
-/** Bytes of all files together: the image has 4 MiB. */
+/** Maximum total size of all files. They must fit into the 4 MiB image. */
 const mostBytes = 3 * 1024 * 1024;
 
-/** Throws 'parameter' when the files are too large for the image. */
+/** Returns the label and files of the image. Throws 'parameter' if the files are too large to fit. */
 export function cloudInitContent(settings: CloudInitSettings, custom: CustomFiles = {}): CloudInitContent {
   const content = contentOf(settings, custom);
   const bytes = Object.values(content.files).reduce((sum, file) => sum + Buffer.byteLength(file), 0);
@@ -72,7 +72,10 @@ function contentOf(settings: CloudInitSettings, custom: CustomFiles): CloudInitC
   };
 }
 
-/** Of a file that is no JSON, cloud-init would take nothing at all from the drive; a text in JSON it takes for the file. */
+/**
+ * Encodes text as a JSON string unless it is already valid JSON. cloud-init ignores the whole drive if the
+ * file is not JSON, but accepts a JSON string as the file's content.
+ */
 function asJson(file: FileContent): FileContent {
   if (typeof file !== 'string') return file;
   try {
@@ -87,14 +90,17 @@ function shownNetwork(settings: CloudInitSettings): string {
   return settings.type === 'nocloud' ? networkV1(settings) : networkInterfaces(settings, true);
 }
 
-/** What of the network makes an instance another one: the text that Proxmox VE writes, so that guests from there stay the same. */
+/**
+ * Returns the network config text that is hashed into the instance ID. It matches the output of Proxmox VE so
+ * that imported guests keep their instance ID.
+ */
 function networkIdentity(settings: CloudInitSettings): string {
   return settings.type === 'nocloud' ? networkV1(settings) : networkInterfaces(settings);
 }
 
 /**
- * Another instance id makes the guest take itself for a new machine and carry everything out again; it changes with what
- * it is to carry out.
+ * Derives the instance ID from the user data and network config. When the ID changes, cloud-init treats the
+ * guest as a new machine and applies all settings again.
  */
 function instanceId(user: FileContent, network: FileContent): string {
   return createHash('sha1').update(user).update(network).digest('hex');
@@ -107,7 +113,7 @@ function metaData(settings: CloudInitSettings, user: FileContent, network: FileC
   return `{\n     "uuid": "${id}",\n     "network_config": { "content_path": "/content/0000" }\n}\n`;
 }
 
-/** cloudbase-init takes password and keys from here. */
+/** cloudbase-init reads the password and SSH keys from the metadata. */
 function windowsMetaData({ password, sshKeys }: CloudInitSettings, id: string): string {
   const keys = sshKeys.map((key, index) => [`key-${index}`, key]);
   return JSON.stringify({
@@ -120,7 +126,10 @@ function windowsMetaData({ password, sshKeys }: CloudInitSettings, id: string): 
 
 export type DumpType = 'user' | 'network' | 'meta';
 
-/** One generated file as people look at it; OpenNebula has only one. Without `secrets` the password is hidden. */
+/**
+ * Returns one generated file for display. OpenNebula has only one file, so `type` is ignored for it. The
+ * password is masked unless `secrets` is true.
+ */
 export function dumpCloudInit(settings: CloudInitSettings, type: DumpType, secrets: boolean): string {
   const shown =
     secrets || settings.password === undefined ? settings : { ...settings, password: hiddenPassword };

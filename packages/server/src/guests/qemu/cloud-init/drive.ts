@@ -1,4 +1,7 @@
-/** The drive that carries the cloud-init image: `ide2: local:cloudinit` asks for one. */
+/**
+ * Finds and creates the drive that holds the cloud-init image. Users request one with a value such as
+ * `ide2: local:cloudinit`.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuDriveKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -12,10 +15,10 @@ import type { ChangeContext, GuestServices } from '../../core/guest-services.ts'
 import { type DriveValue, isCloudInit, salvageDrive } from '../drive-value.ts';
 import { volumeName } from '../volume-name.ts';
 
-/** Bytes of every image, whatever is in it. */
+/** Fixed size of a cloud-init image, regardless of its content. */
 export const imageBytes = 4 * 1024 * 1024;
 
-/** The key of the guest's cloud-init drive; of drives other than `except`, where that is given. */
+/** Returns the config key of the VM's cloud-init drive, ignoring the key `except` if given. */
 export function cloudInitKey(properties: ConfigProperties, except?: string): string | undefined {
   return qemuDriveKeys.find((key) => {
     const text = key === except ? undefined : properties[key];
@@ -24,12 +27,12 @@ export function cloudInitKey(properties: ConfigProperties, except?: string): str
   });
 }
 
-/** `local:cloudinit`: the storage on which a new image is to be made. */
+/** Returns the storage ID if the drive requests a new image (`local:cloudinit`), otherwise undefined. */
 export function newCloudInitStorage(drive: DriveValue): string | undefined {
   return /^([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]):cloudinit$/.exec(drive.file)?.[1];
 }
 
-/** Refuses a second cloud-init drive: the guest would read one of the two. */
+/** Throws if the config has more than one cloud-init drive, because the guest would read only one of them. */
 export function demandOneCloudInit(properties: ConfigProperties): void {
   const key = cloudInitKey(properties);
   const other = key === undefined ? undefined : cloudInitKey(properties, key);
@@ -43,8 +46,8 @@ export function demandOneCloudInit(properties: ConfigProperties): void {
 }
 
 /**
- * Makes the volume of a cloud-init drive; the image goes into it when the guest starts. One that the guest still has
- * from earlier is taken again.
+ * Allocates the volume for a cloud-init drive, or reuses the VM's existing cloud-init volume. The image is
+ * written to the volume when the VM starts.
  */
 export async function makeCloudInitDrive(
   services: GuestServices,
@@ -81,7 +84,7 @@ export async function makeCloudInitDrive(
   }
 }
 
-/** qcow2 where the storage has it: then snapshots of the guest include the image. */
+/** Prefers qcow2 if the storage supports it, so that VM snapshots include the image. */
 function formatFor({ capabilities }: StorageDriver, drive: DriveValue): ImageFormat {
   if (drive.format !== undefined) return drive.format as ImageFormat;
   const formats = capabilities.imageFormats as readonly ImageFormat[];

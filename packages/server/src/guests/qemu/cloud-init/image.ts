@@ -1,4 +1,4 @@
-/** Writes the files of a cloud-init image into its volume. */
+/** Builds a cloud-init image and writes it to its volume. */
 
 import { randomBytes } from 'node:crypto';
 import { chmod, chown, mkdir, rm, truncate, writeFile } from 'node:fs/promises';
@@ -13,12 +13,13 @@ import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import type { CloudInitContent } from './content.ts';
 
-/** How long each of the two programs may take (ms): the image is small, the storage may be slow. */
+/** Timeout for each run of xorriso and qemu-img. The image is small, but the storage may be slow. */
 const programTimeout = 60_000;
 
 /**
- * Fills the volume with an ISO 9660 image of the files. `user` is whom guests run as: the volume is written with that
- * user's rights, since what stands in it by then is no longer ours alone. Nothing may have it open.
+ * Writes an ISO 9660 image of the files to the volume. The volume must not be open in any process. The write
+ * runs as `user`, the account that VMs run as, because that account may have modified the volume and its
+ * content is no longer trusted.
  */
 export async function writeImage(
   services: GuestServices,
@@ -29,7 +30,8 @@ export async function writeImage(
 ): Promise<void> {
   const { size, format } = await services.storage.info(volid);
   const source = await services.storage.blockSource(volid);
-  // Its name cannot be listed by those who may pass through the run folder; it holds passwords and keys.
+  // The directory holds passwords and keys. Its name is random, and other users can traverse the run
+  // directory but not list it.
   const folder = join(services.paths.run, `${stagingPrefix}${randomBytes(16).toString('hex')}`);
   context.undo(stagedFileUndo, { path: folder });
   try {
@@ -54,7 +56,10 @@ export async function writeImage(
   }
 }
 
-/** The image as a file of `size` bytes: with zeros to its end, so that nothing of an earlier one stays in the volume. */
+/**
+ * Creates the ISO file and pads it with zeros to `size` bytes, so that no data from a previous image remains
+ * in the volume.
+ */
 async function makeIso(folder: string, content: CloudInitContent, size: number): Promise<string> {
   const root = join(folder, 'root');
   await mkdir(root, { recursive: true, mode: 0o700 });

@@ -1,7 +1,7 @@
 /**
- * Network configuration of a config drive for Linux, `openstack/latest/network_data.json`: OpenStack's metadata
- * service, "Network data". cloud-init prefers it to interfaces(5), of which it reads neither two addresses of one
- * network device nor DNS.
+ * Generates `openstack/latest/network_data.json`, the network config in a config drive for Linux. See
+ * "Network data" in the documentation of the OpenStack metadata service. cloud-init prefers this file to the
+ * interfaces(5) file, from which it reads neither DNS settings nor a second address on the same device.
  */
 import { type CloudInitNetDevice, type CloudInitSettings, withNetmask, withPrefix } from './settings.ts';
 
@@ -20,11 +20,11 @@ interface Network {
 export function networkData({ netDevices, dns }: CloudInitSettings): string {
   const links = netDevices.map(({ index, mac, mtu }) => ({
     id: `net${index}`,
-    // No part of OpenStack's format, but cloud-init gives the network device this name.
+    // `name` is not part of the OpenStack format, but cloud-init uses it to name the network device.
     name: `eth${index}`,
     type: 'phy',
     ethernet_mac_address: mac,
-    // 1 means that of the bridge, which the network device tells by itself.
+    // An MTU of 1 means the MTU of the bridge, which the network device already reports to the guest.
     ...(mtu === undefined || mtu === 1 ? {} : { mtu }),
   }));
   const networks = netDevices.flatMap((netDevice) =>
@@ -37,7 +37,10 @@ export function networkData({ netDevices, dns }: CloudInitSettings): string {
   return `${JSON.stringify({ links, networks, services: nameServers(dns) }, undefined, 2)}\n`;
 }
 
-/** Search domains are cloud-init's own addition, and stand beside an address, be it none. */
+/**
+ * Returns the DNS service entries. Search domains are a cloud-init extension and must be in an entry with an
+ * `address` key, even an empty one.
+ */
 function nameServers({ servers, search }: CloudInitSettings['dns']): object[] {
   const [first, ...others] = servers.map((address) => ({ type: 'dns', address }));
   if (search.length === 0) return first ? [first, ...others] : [];
@@ -61,13 +64,13 @@ function network6({ ip6, gateway6 }: CloudInitNetDevice): Network[] {
 }
 
 /**
- * As OpenStack has it, and once more as cloud-init's own key: for ifupdown it makes commands of routes, whose program
- * small systems do not have.
+ * Specifies the gateway both as an OpenStack route and with cloud-init's own `gateway` key. For ifupdown,
+ * cloud-init turns routes into commands that need a program missing from minimal systems.
  */
 const defaultRoute = (any: string, gateway: string | undefined): Pick<Network, 'gateway' | 'routes'> =>
   gateway === undefined ? { routes: [] } : { gateway, routes: [{ network: any, netmask: any, gateway }] };
 
-/** `ffff:ffff:ffff:ffff::` for 64. */
+/** Converts a prefix length to an IPv6 netmask, for example 64 to `ffff:ffff:ffff:ffff::`. */
 function netmask6(prefix: number): string {
   const groups = Array.from({ length: 8 }, (_, index) => {
     const bits = Math.min(16, Math.max(0, prefix - 16 * index));

@@ -1,11 +1,15 @@
-/** Network configuration in the form of interfaces(5), for config drives: cloud-init and cloudbase-init read it. */
+/**
+ * Generates the network config of a config drive in interfaces(5) format, which both cloud-init and
+ * cloudbase-init read.
+ */
 import { type CloudInitNetDevice, type CloudInitSettings, withNetmask, withPrefix } from './settings.ts';
 
 /**
- * As Proxmox VE writes it, see userData. Linux has the name servers at the loopback interface, cloudbase-init
- * wants them at each network device with a fixed address. With `addresses` cloud-init also learns by its MAC address
- * which network device is meant, and gives it the name; else the guest has to call its network devices eth0, eth1, … by
- * itself.
+ * Renders the file as Proxmox VE does (see `userData` for the reason). For Linux, name servers go on the
+ * loopback interface. cloudbase-init expects them on each device that has a static address.
+ *
+ * With `includeMacs`, cloud-init identifies each device by its MAC address and renames it. Without it, the
+ * guest itself must name its devices eth0, eth1 and so on.
  */
 export function networkInterfaces(settings: CloudInitSettings, addresses = false): string {
   const { servers, search } = settings.dns;

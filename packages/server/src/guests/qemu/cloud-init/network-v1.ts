@@ -1,15 +1,15 @@
-/** Network configuration version 1 of cloud-init, for the NoCloud data source. */
+/** Generates cloud-init's version 1 network config for the NoCloud data source. */
 import { type CloudInitNetDevice, type CloudInitSettings, withNetmask } from './settings.ts';
 
-/** Texts in single quotes: addresses and domains never hold one. */
+/** Wraps a string in YAML single quotes. Addresses and domains never contain a quote themselves. */
 const quoted = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
-/** As Proxmox VE writes it, see userData. */
+/** Renders the config exactly as Proxmox VE does. See `userData` for the reason. */
 export function networkV1({ netDevices, dns }: CloudInitSettings): string {
   const lines = ['version: 1', 'config:', ...netDevices.flatMap(netDeviceLines)];
   if (dns.servers.length > 0 || dns.search.length > 0) {
     lines.push('    - type: nameserver');
-    // Without this key cloud-init drops the whole entry.
+    // cloud-init ignores the whole entry if the `address` key is missing.
     lines.push(dns.servers.length > 0 ? '      address:' : '      address: []');
     lines.push(...dns.servers.map((server) => `      - ${quoted(server)}`));
     if (dns.search.length > 0) lines.push('      search:');

@@ -1,9 +1,10 @@
-/** The contextualization script of OpenNebula: variables for a shell. */
+/** Generates the OpenNebula contextualization script, which is a list of shell variables. */
 import { type CloudInitNetDevice, type CloudInitSettings, withNetmask, withPrefix } from './settings.ts';
 
 /**
- * Variables as Proxmox VE names them, and as OpenNebula's own packages and cloud-init want them today
- * ("Contextualization", "Network section"): METHOD, IP6_METHOD, IP6_PREFIX_LENGTH, IP6_GATEWAY.
+ * Writes the variables that Proxmox VE uses, plus those that current OpenNebula packages and cloud-init
+ * expect: METHOD, IP6_METHOD, IP6_PREFIX_LENGTH and IP6_GATEWAY (OpenNebula docs, "Contextualization",
+ * "Network section").
  */
 export function contextScript(settings: CloudInitSettings): string {
   const { dns, password, sshKeys } = settings;
@@ -25,7 +26,7 @@ export function contextScript(settings: CloudInitSettings): string {
 function netDeviceVariables(netDevice: CloudInitNetDevice): [string, string][] {
   const name = `ETH${netDevice.index}`;
   if (netDevice.ip === undefined && netDevice.ip6 === undefined) return [];
-  // By its address the guest finds the network device that is meant.
+  // The guest identifies the network device by its MAC address.
   const values: Record<string, string | undefined> = {
     MAC: netDevice.mac,
     ...addresses4(netDevice),
@@ -38,7 +39,7 @@ function netDeviceVariables(netDevice: CloudInitNetDevice): [string, string][] {
 }
 
 function addresses4({ ip, gateway }: CloudInitNetDevice): Record<string, string | undefined> {
-  // Without a word, guests make an address up from that of the network device.
+  // Without an explicit `skip`, the guest derives an IP address from the MAC address.
   if (ip === undefined || ip === 'manual') return { METHOD: 'skip' };
   if (ip === 'dhcp') return { DHCP: 'YES', METHOD: 'dhcp' };
   const { address, netmask } = withNetmask(ip);
@@ -61,7 +62,10 @@ function addresses6({ ip6, mac, gateway6 }: CloudInitNetDevice): Record<string, 
   };
 }
 
-/** A word of the shell: as it is, in double quotes, or in single quotes where those would be looked into. */
+/**
+ * Quotes a value for the shell if necessary. Uses double quotes unless the value contains characters that are
+ * special inside them.
+ */
 function shellWord(value: string): string {
   if (/^[\w.:/@=+-]+$/.test(value)) return value;
   return /["$`\\!]/.test(value) ? `'${value.replaceAll("'", "'\\''")}'` : `"${value}"`;

@@ -1,4 +1,4 @@
-/** The cloud-init image of a guest, made from its configuration as it is now. */
+/** Generates a VM's cloud-init image from its current config. */
 
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -23,7 +23,7 @@ export interface Account {
 const settingsOf = (vmid: number, config: QemuConfig): CloudInitSettings =>
   cloudInitSettings(vmid, config, nodeNameService());
 
-/** A part of the start: the image has what the configuration says now, also what its snippets say now. */
+/** Regenerates the image during VM start so that it reflects the current config and snippets. */
 export async function refreshAtStart(start: {
   readonly services: GuestServices;
   readonly vmid: number;
@@ -47,7 +47,10 @@ export async function refreshAtStart(start: {
   return {};
 }
 
-/** Fills the volume of the guest's cloud-init drive. Nothing may have it open. */
+/**
+ * Generates the image and writes it to the VM's cloud-init volume. The volume must not be open in any
+ * process.
+ */
 export async function writeCloudInit(
   services: GuestServices,
   vmid: number,
@@ -62,7 +65,7 @@ export async function writeCloudInit(
   context.log(msg('qemu.cloudInitMade')`generated the cloud-init image '${volid}'`);
 }
 
-/** A generated file as people look at it; `secrets`: with the hash of the password. */
+/** Returns a generated file for display. The password hash is included only if `secrets` is true. */
 export function dumpForGuest(
   services: GuestServices,
   vmid: number,

@@ -1,4 +1,4 @@
-/** Making the cloud-init image of a guest anew when somebody asks for it, also while the guest runs. */
+/** Regenerates a VM's cloud-init image on request, even while the VM is running. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,8 +16,8 @@ import { cloudInitKey } from './drive.ts';
 import { type Account, writeCloudInit } from './refresh.ts';
 
 /**
- * Makes the image of a guest anew, and shows it to one that runs as another disc. The caller holds the guest's lock.
- * Rejects with 'state' when the guest has no cloud-init drive.
+ * Regenerates the image. A running VM sees this as a media change. The caller must hold the guest lock.
+ * Rejects with 'state' if the VM has no cloud-init drive.
  */
 export async function regenerateCloudInit(
   services: GuestServices,
@@ -44,7 +44,7 @@ export async function regenerateCloudInit(
   await writeGuest(services.store, guest, withoutRecord(guest.file), 'cloudinit');
 }
 
-/** Takes the disc out of the running guest, does `work`, and puts it in again, whatever has become of it. */
+/** Ejects the disc from the running VM, runs `work`, and reinserts the disc even if `work` fails. */
 async function withDiscOut(
   services: GuestServices,
   guest: StoredGuest,
@@ -60,7 +60,7 @@ async function withDiscOut(
   await withQmp(services, vmid, async (qmp) => {
     let failure: { readonly error: unknown } | undefined;
     await exchangeDisc({ qmp, key, log: (line) => context.log(line) }, async (before) => {
-      // As long as it is open, the image cannot be written.
+      // The image cannot be written while QEMU has it open.
       if (before !== undefined) await qmp.execute('blockdev-del', { 'node-name': before });
       await work().catch((error: unknown) => {
         failure = { error };

@@ -1,5 +1,5 @@
 /**
- * What the cloud-init data of a guest says, taken from its configuration; how it is written is the business of each
+ * Extracts format-independent cloud-init settings from a VM config. A separate module renders them in each
  * format.
  */
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -12,11 +12,11 @@ import { cannot } from '../command-line/context.ts';
 export const cloudInitTypes = ['nocloud', 'configdrive2', 'opennebula'] as const;
 export type CloudInitType = (typeof cloudInitTypes)[number];
 
-/** A network device and the addresses that it gets. */
+/** A network device and its IP configuration. */
 export interface CloudInitNetDevice {
-  /** 0 for net0: the guest knows it as eth0. */
+  /** Device number. Index 0 is net0, which the guest sees as eth0. */
   readonly index: number;
-  /** Lower case. */
+  /** MAC address in lowercase. */
   readonly mac: string;
   readonly mtu?: number;
   /** `192.0.2.5/24`, `dhcp` or `manual`. */
@@ -29,21 +29,24 @@ export interface CloudInitNetDevice {
 
 export interface CloudInitSettings {
   readonly type: CloudInitType;
-  /** Windows reads the data with cloudbase-init, which wants some of it in other places. */
+  /** Windows guests use cloudbase-init, which expects some of the data in different places. */
   readonly windows: boolean;
   readonly hostname: string;
   readonly fqdn: string;
   readonly user?: string;
-  /** A crypt(3) hash; for Windows the password itself. */
+  /** A crypt(3) hash, or the plaintext password for Windows. */
   readonly password?: string;
   readonly sshKeys: readonly string[];
   readonly upgrade: boolean;
   readonly dns: NameService;
-  /** Those with an ipconfigN. */
+  /** Network devices that have a matching ipconfigN key. */
   readonly netDevices: readonly CloudInitNetDevice[];
 }
 
-/** `node` is the node's own name service: the guest's unless its configuration says otherwise. */
+/**
+ * Builds the settings from a VM config. `node` holds the node's DNS settings, which apply unless the config
+ * overrides them.
+ */
 export function cloudInitSettings(vmid: number, config: QemuConfig, node: NameService): CloudInitSettings {
   const windows = /^w/.test(config.ostype ?? '');
   const { ciuser, cipassword } = config;
@@ -82,8 +85,8 @@ function sshKeys(encoded: string | undefined): string[] {
 }
 
 /**
- * In the order of their names as text (net10 before net2): as Proxmox VE writes them, so that a guest that comes from
- * there keeps its instance id.
+ * Returns the devices sorted lexically by key (net10 before net2). Proxmox VE uses the same order, so
+ * imported guests keep their instance ID.
  */
 function netDevices(config: QemuConfig): CloudInitNetDevice[] {
   const found: CloudInitNetDevice[] = [];
@@ -107,14 +110,14 @@ function netDevices(config: QemuConfig): CloudInitNetDevice[] {
   return found;
 }
 
-/** Address and netmask of `192.0.2.5/24`. */
+/** Splits an IPv4 CIDR such as `192.0.2.5/24` into address and netmask. */
 export function withNetmask(cidr: string): { address: string; netmask: string } {
   const [address = '', bits = ''] = cidr.split('/');
   const mask = bits === '0' ? 0 : (0xffffffff << (32 - Number(bits))) >>> 0;
   return { address, netmask: [24, 16, 8, 0].map((shift) => (mask >>> shift) & 255).join('.') };
 }
 
-/** Address and prefix length of `2001:db8::5/64`. */
+/** Splits an IPv6 CIDR such as `2001:db8::5/64` into address and prefix length. */
 export function withPrefix(cidr: string): { address: string; prefix: string } {
   const [address = '', prefix = ''] = cidr.split('/');
   return { address, prefix };

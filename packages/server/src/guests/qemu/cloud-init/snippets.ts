@@ -1,4 +1,6 @@
-/** Snippets that stand in place of generated cloud-init files: `cicustom: user=local:snippets/web.yaml`. */
+/**
+ * Reads the snippets that replace generated cloud-init files, as in `cicustom: user=local:snippets/web.yaml`.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { readFile, stat } from 'node:fs/promises';
@@ -11,7 +13,7 @@ import type { GuestServices } from '../../core/guest-services.ts';
 import { cannot } from '../command-line/context.ts';
 import type { CustomFiles, FileContent } from './content.ts';
 
-/** Most bytes of one snippet: all of them have to fit into the image. */
+/** Maximum size of a single snippet. All snippets together must fit into the image. */
 const mostBytes = 1024 * 1024;
 
 export async function readCustomFiles(services: GuestServices, config: QemuConfig): Promise<CustomFiles> {
@@ -22,7 +24,7 @@ export async function readCustomFiles(services: GuestServices, config: QemuConfi
   return custom;
 }
 
-/** Part (`user`, `network`, …) and volume id of each snippet that the key names. */
+/** Returns the file type (such as `user` or `network`) and volume ID of each snippet listed in `cicustom`. */
 export function customVolumes(cicustom: string | undefined): [keyof CustomFiles, string][] {
   if (!cicustom) return [];
   const files = parsePropertyString(cloudInitFileFields, cicustom);
@@ -47,8 +49,8 @@ async function readSnippet(services: GuestServices, part: string, volid: string)
 }
 
 /**
- * A snippet as the guest gets it: byte for byte, packed ones for instance. Only of a text that an editor has saved as
- * UTF-16 or with a byte order mark nothing but the text is left, as cloud-init reads UTF-8.
+ * Decodes a snippet for the guest. Binary data, such as a compressed file, is returned unchanged. UTF-16 text
+ * is converted and a byte order mark is stripped, because cloud-init expects plain UTF-8.
  */
 export function fileContent(bytes: Buffer): FileContent {
   const mark = bytes.subarray(0, 2).toString('hex');

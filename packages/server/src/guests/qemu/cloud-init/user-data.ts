@@ -1,13 +1,13 @@
-/** The user data: cloud-config as https://docs.cloud-init.io/ describes it. */
+/** Generates the user data in cloud-config format. See https://docs.cloud-init.io/. */
 import type { CloudInitSettings } from './settings.ts';
 import { yamlScalar } from './yaml.ts';
 
-/** What stands for a password that the reader may not see. */
+/** Placeholder for a password that the user is not allowed to see. */
 export const hiddenPassword = '**********';
 
 /**
- * Line by line as Proxmox VE writes it: the instance id is a hash of this text, so a guest that comes from there must
- * not take itself for a new one.
+ * Renders the user data exactly as Proxmox VE does. The instance ID is a hash of this text, so any difference
+ * would make cloud-init treat an imported guest as a new instance.
  */
 export function userData(settings: CloudInitSettings): string {
   const { user, password, sshKeys } = settings;

@@ -1,13 +1,18 @@
-/** The little YAML that cloud-init data needs: scalars that mean the same text to every parser. */
+/**
+ * Minimal YAML support for cloud-init data. Writes scalars that every parser reads back as the same string.
+ */
 
-/** What no YAML parser takes for anything but this text, when it stands behind `key: ` or `- `. */
+/** Characters that are safe in an unquoted scalar after `key: ` or `- `. */
 const plain = /^[A-Za-z0-9$/.+][ -~]*$/;
-/** Ends a plain scalar, or begins a comment. */
+/** Sequences that end a plain scalar or start a comment. */
 const broken = /: |:$| #|\s$/;
-/** Numbers, times, booleans and null of YAML 1.1, which cloud-init's parser speaks. */
+/** Numbers, times, booleans and null in YAML 1.1, the version that cloud-init's parser implements. */
 const typed = /^(?:[-+.]?\d[\d_.,:eExXa-fA-F+-]*|[-+]?\.(?:inf|nan)|y|n|yes|no|on|off|true|false|null|~)$/i;
 
-/** A text as plain scalar where that is safe, else in double quotes (every JSON string is one of YAML). */
+/**
+ * Returns the string as a plain scalar if that is safe, otherwise in double quotes. Every JSON string is also
+ * a valid YAML string.
+ */
 export function yamlScalar(text: string): string {
   return plain.test(text) && !broken.test(text) && !typed.test(text) ? text : JSON.stringify(text);
 }

@@ -1,11 +1,15 @@
-/** Builds QEMU's argument list: `-device driver,key=value` with its escaping, JSON where QEMU takes it. */
+/**
+ * Builds QEMU's argument list. Uses the escaped `-device driver,key=value` syntax, and JSON where QEMU
+ * accepts it.
+ */
 import type { JsonObject } from '../qmp/client.ts';
 
 export type OptionValue = string | number | boolean | undefined;
 
 /**
- * Takes the parts of a device in the order in which QEMU must get them. The command line is one, the plan of a device
- * that is plugged in while the guest runs (guests/qemu/hotplug/plan.ts) another: a device is described once and looks the same in both.
+ * Receives the parts of a device in the order that QEMU requires. Both the command line and the hotplug plan
+ * (guests/qemu/hotplug/plan.ts) implement this interface, so each device is described once and is identical
+ * in both.
  */
 export interface DeviceSink {
   device(driver: string, properties: Record<string, OptionValue>): void;
@@ -21,7 +25,7 @@ export class Arguments implements DeviceSink {
     this.list.push(...args);
   }
 
-  /** `-device virtio-net-pci,netdev=net0,mac=…`; undefined values are left out. */
+  /** Adds a device such as `-device virtio-net-pci,netdev=net0,mac=…`. Undefined values are omitted. */
   device(driver: string, properties: Record<string, OptionValue>): void {
     this.add('-device', optionText(driver, properties));
   }
@@ -30,12 +34,15 @@ export class Arguments implements DeviceSink {
     this.add('-chardev', optionText(backend, properties));
   }
 
-  /** A character device that others reach as a Unix socket, one client at a time; the guest does not wait for one. */
+  /**
+   * Adds a character device backed by a Unix socket that accepts one client at a time. The VM starts without
+   * waiting for a client.
+   */
   socketChardev(id: string, path: string): void {
     this.chardev('socket', { id, path, server: true, wait: false });
   }
 
-  /** `-object {"qom-type":…,"id":…}` */
+  /** Adds `-object {"qom-type":…,"id":…}`. */
   object(type: string, id: string, properties: JsonObject = {}): void {
     this.add('-object', JSON.stringify({ 'qom-type': type, id, ...properties }));
   }
@@ -49,7 +56,10 @@ export class Arguments implements DeviceSink {
   }
 }
 
-/** `head,key=value,…` in QEMU's notation: booleans are on and off, a comma inside a value is doubled. */
+/**
+ * Formats `head,key=value,…` in QEMU's syntax. Booleans become `on` or `off`, and commas in values are
+ * doubled.
+ */
 export function optionText(head: string, properties: Record<string, OptionValue>): string {
   const parts = [head];
   for (const [key, value] of Object.entries(properties)) {
@@ -61,8 +71,8 @@ export function optionText(head: string, properties: Record<string, OptionValue>
 }
 
 /**
- * Splits the configuration's `args` the way people write them: blanks separate, quotes and backslashes keep together.
- * Undefined when a quote is not closed.
+ * Splits the `args` option like a shell: at whitespace, honoring quotes and backslashes. Returns undefined
+ * for an unterminated quote.
  */
 export function splitWords(text: string): string[] | undefined {
   const words: string[] = [];

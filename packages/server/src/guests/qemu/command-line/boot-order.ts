@@ -1,4 +1,4 @@
-/** Which devices the firmware boots from, in which order: QEMU's `bootindex`. */
+/** Translates the configured boot order into QEMU `bootindex` values. */
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuConfig, qemuDriveKeys, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { bootFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -6,15 +6,15 @@ import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { optionOf } from '../config.ts';
 import { isCdrom } from './drive-options.ts';
 
-/** bootindex by configuration key; devices without one are not booted from. */
+/** Maps config keys to `bootindex` values. The firmware does not boot from devices that have no entry. */
 export type BootIndexes = ReadonlyMap<string, number>;
 
-/** Indexes start here; room in front lets a person boot something else first by `args`. */
+/** The lowest index assigned. Lower values stay free so that a device added through `args` can boot first. */
 const first = 100;
 
 export function bootIndexes(config: QemuConfig): BootIndexes {
   const boot = optionOf(config, 'boot', bootFields);
-  // An empty order is a choice too: boot from nothing.
+  // An empty order is valid and means that no device is bootable.
   const order =
     boot?.order === undefined
       ? legacyOrder(config, boot?.legacy ?? 'cdn')
@@ -23,7 +23,8 @@ export function bootIndexes(config: QemuConfig): BootIndexes {
 }
 
 /**
- * The older form names kinds: c the boot disk, d all CD-ROM drives, n all network devices (a, floppies, do not exist).
+ * Expands the legacy format, which lists device classes: `c` is the boot disk, `d` all CD-ROM drives and `n`
+ * all network devices. `a` (floppy) is ignored because VMs have no floppy drives.
  */
 function legacyOrder(config: QemuConfig, kinds: string): string[] {
   const drives = qemuDriveKeys.filter((key) => config[key] !== undefined);
@@ -38,7 +39,10 @@ function legacyOrder(config: QemuConfig, kinds: string): string[] {
   });
 }
 
-/** A configuration whose boot order does not name the device any more; without any order when it was the only one. */
+/**
+ * Returns the config with the device removed from the boot order. Drops the `boot` key if no other device is
+ * listed.
+ */
 export function withoutBootDevice(properties: ConfigProperties, key: string): ConfigProperties {
   const { boot, ...rest } = properties;
   const order = boot === undefined ? undefined : parsePropertyString(bootFields, boot).order;

@@ -1,6 +1,7 @@
 /**
- * Golden cases: test/fixtures/qemu-command-line/<case>.{conf,args}. After a wanted change, UPDATE_GOLDEN=1 writes the .args
- * anew; read the difference before it is committed. test/integration/vm/qemu-command-line.test.ts starts QEMU with them.
+ * Golden-file tests that use test/fixtures/qemu-command-line/<case>.{conf,args}. After an intended change,
+ * run with UPDATE_GOLDEN=1 to regenerate the .args files, and review the diff before committing.
+ * test/integration/vm/qemu-command-line.test.ts starts QEMU with the same cases.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,6 +1,7 @@
 /**
- * The command line of a guest as a pure function: no file is read, no program asked; what the configuration does not
- * say comes in as QemuHost. Golden cases stand in test/fixtures/qemu-command-line/.
+ * Builds the QEMU command line of a VM as a pure function that reads no files and runs no programs.
+ * Everything that is not in the VM config is passed in as `QemuHost`. The golden files are in
+ * test/fixtures/qemu-command-line/.
  */
 
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
@@ -28,12 +29,15 @@ import { addUsb } from './devices/usb.ts';
 import type { QemuHost } from './host-input.ts';
 
 /**
- * Arguments for qemu-system-x86_64, without the program itself. QEMU is meant to run in the foreground, as the guest's
- * user; its sockets are those of guestRunPaths.
+ * Returns the arguments for qemu-system-x86_64, excluding the program name. QEMU is expected to run in the
+ * foreground as the guest user, with the sockets listed in `guestRunPaths`.
  *
- * `note` is told what is not as the configuration asks, a line each, for the log of the start.
- * Throws RyokanError: 'parameter' (the configuration contradicts itself), 'unsupported' (asks for what this version or
- * node does not have), 'failed' (`host` lacks something that the configuration needs).
+ * `note` is called with one line for the start log for each deviation from the config.
+ *
+ * Throws a `RyokanError` with one of these codes:
+ * - 'parameter': the config is inconsistent.
+ * - 'unsupported': the config needs a feature that this version or node lacks.
+ * - 'failed': `host` is missing a resource that the config needs.
  */
 export function qemuCommandLine(
   config: QemuConfig,
@@ -83,7 +87,10 @@ function refuseUnsupported(config: QemuConfig): void {
     throw notSupported('intel-tdx', msg('qemu.noTdx')`Intel TDX is not supported yet`);
 }
 
-/** Name, sandbox; and no defaults: nothing is in the guest that is not written here. */
+/**
+ * Sets the name and sandbox. Also disables QEMU's defaults, so that the VM has only the devices added
+ * explicitly.
+ */
 function addIdentity(guest: Guest, args: Arguments): void {
   const { config, host } = guest;
   args.add(
@@ -97,7 +104,10 @@ function addIdentity(guest: Guest, args: Arguments): void {
   if (config.reboot === false) args.add('-action', 'reboot=shutdown');
 }
 
-/** Two monitors: one for tasks that act on the guest, one on which the daemon listens all the time. */
+/**
+ * Adds two QMP monitors, one for commands from tasks and one on which the daemon continuously listens for
+ * events.
+ */
 function addMonitors(guest: Guest, args: Arguments): void {
   for (const [id, path] of [
     ['qmp', guest.paths.qmp],
@@ -108,10 +118,14 @@ function addMonitors(guest: Guest, args: Arguments): void {
   }
 }
 
-/** A boot menu on Esc; only devices with a bootindex; a second try after a second, for a network that comes late. */
+/**
+ * Enables the boot menu (Esc key) and restricts booting to devices with a `bootindex`. A failed boot is
+ * retried after one second in case the network comes up late.
+ */
 function addBoot(guest: Guest, args: Arguments): void {
   args.add('-boot', 'menu=on,strict=on,reboot-timeout=1000');
-  // QEMU cannot tell the firmware "nothing": without any bootindex it looks everywhere.
+  // QEMU cannot pass an empty boot order to the firmware. If no device has a `bootindex`, the firmware tries
+  // all of them.
   if (guest.boot.size === 0 && guest.config.boot !== undefined) {
     guest.note(
       msg('qemu.bootOrderEmpty')`boot: the boot order is empty; the firmware selects the boot device`,
@@ -119,7 +133,10 @@ function addBoot(guest: Guest, args: Arguments): void {
   }
 }
 
-/** The key `args`, which only root@pam can set, comes last so that it can change what stands before. */
+/**
+ * Appends the `args` option, which only root@pam can set. It comes last so that it can override earlier
+ * arguments.
+ */
 function addOwnArguments(guest: Guest, args: Arguments): void {
   if (guest.config.args === undefined) return;
   const words = splitWords(guest.config.args);

@@ -1,4 +1,7 @@
-/** What all parts of the command line share: configuration, host and a few facts derived from both. */
+/**
+ * Context shared by all command line builders. It holds the VM config, the host information and values
+ * derived from both.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
@@ -18,19 +21,19 @@ export interface Guest {
   readonly host: QemuHost;
   readonly accelerator: 'kvm' | 'tcg';
   readonly chipset: Chipset;
-  /** Which of the hardware versions it has; see hardware-version.ts. */
+  /** Virtual hardware version. See hardware-version.ts. */
   readonly hardware: HardwareVersion;
-  /** Machine type, `pc-q35-9.2+pve1` or `pc`. */
+  /** Machine type, such as `pc-q35-9.2+pve1` or `pc`. */
   readonly machine: string;
   readonly version: MachineVersion;
   readonly windows: boolean;
-  /** See windows.ts; 0 for other systems. */
+  /** Windows version as defined in windows.ts, or 0 for other systems. */
   readonly windowsVersion: number;
-  /** MiB. */
+  /** Memory size in MiB. */
   readonly memory: number;
   readonly paths: GuestRunPaths;
   readonly boot: BootIndexes;
-  /** Tells the person who starts the guest that something is not as the configuration asks. */
+  /** Reports a deviation from the config to the user who starts the VM. */
   readonly note: (line: AnyText) => void;
 }
 
@@ -55,30 +58,36 @@ export function guestContext(config: QemuConfig, host: QemuHost, note: (line: An
   };
 }
 
-/** The guest's key `kvm` overrules what the node found: 0 asks for emulation, 1 insists on KVM. */
+/**
+ * Returns the accelerator to use. The VM's `kvm` key overrides the node's detected accelerator, with 0
+ * forcing emulation and 1 forcing KVM.
+ */
 export function effectiveAccelerator(config: QemuConfig, node: 'kvm' | 'tcg'): 'kvm' | 'tcg' {
   if (config.kvm === undefined) return node;
   return config.kvm ? 'kvm' : 'tcg';
 }
 
-/** Memory in MiB. */
+/** Returns the configured memory in MiB. */
 export function guestMemory(config: QemuConfig): number {
   return optionOf(config, 'memory', memoryFields)?.current ?? 512;
 }
 
 const inOption = (key: string, problem: AnyText) => msg('qemu.inOption')`${key}: ${problem}`;
 
-/** The configuration asks for something that cannot be; `key` says where. */
+/** Creates the error for an invalid or contradictory value of the config key `key`. */
 export function cannot(key: string, problem: AnyText): RyokanError {
   return new RyokanError('parameter', inOption(key, problem), { context: { key } });
 }
 
-/** The configuration asks for something that this version or this node does not have. */
+/** Creates the error for a config that needs a feature this version or node lacks. */
 export function notSupported(key: string, problem: AnyText): RyokanError {
   return new RyokanError('unsupported', inOption(key, problem), { context: { key } });
 }
 
-/** The start did not provide something: a fault of the program, not of the configuration. */
+/**
+ * Creates the error for a resource that was not prepared before the start. This indicates a bug rather than a
+ * config error.
+ */
 export function notProvided(key: string, what: string): RyokanError {
   return new RyokanError('failed', msg('qemu.notPrepared')`${key}: ${what} was not prepared for the start`, {
     context: { key },

@@ -1,4 +1,4 @@
-/** Processor flags: those that make sense for a single guest, and all that this node's QEMU can give to one. */
+/** Lists CPU flags, both those commonly set per VM and all those that this node's QEMU supports. */
 import { spawn } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ export interface CpuFlag {
 
 export type Accelerator = 'kvm' | 'tcg';
 
-/** Flags that people set for a guest, and what for. */
+/** Flags that users commonly set on a VM, with descriptions. */
 const described: Readonly<Record<string, { readonly text: string; readonly only?: Accelerator }>> = {
   'nested-virt': { text: 'Let the guest run virtual machines itself (vmx or svm, whichever the node has).' },
   'md-clear': { text: 'Tell an Intel guest that its CPU can clear buffers (MDS mitigation).' },
@@ -35,7 +35,7 @@ const described: Readonly<Record<string, { readonly text: string; readonly only?
   aes: { text: 'Instructions for AES.' },
 };
 
-/** Flags for a single guest. */
+/** Returns the commonly set per-VM flags that apply to the accelerator. */
 export function guestCpuFlags(accelerator: Accelerator): CpuFlag[] {
   return Object.entries(described)
     .filter(([, { only }]) => only === undefined || only === accelerator)
@@ -46,10 +46,13 @@ export function flagDescription(name: string): string | undefined {
   return described[name]?.text;
 }
 
-/** How long QEMU may take to answer (ms). */
+/** Timeout for QEMU's response to the CPU model query. */
 const patience = 10_000;
 
-/** Flags that this QEMU can give to a guest with that accelerator; asked once for each of its versions. */
+/**
+ * Returns the flags that this QEMU can expose with the given accelerator. The result is cached until the QEMU
+ * binary or the kernel version changes.
+ */
 export async function supportedCpuFlags(paths: DataPaths, accelerator: Accelerator): Promise<string[]> {
   const cacheFile = join(paths.run, `qemu-cpu-flags-${accelerator}.json`);
   const { mtimeMs, size } = statSync(qemuProgram);
@@ -61,7 +64,7 @@ export async function supportedCpuFlags(paths: DataPaths, accelerator: Accelerat
   return flags;
 }
 
-/** Flags of a processor that is given as in the option `-cpu`: `Skylake-Server,avx512f=off`. */
+/** Returns the enabled flags of a CPU given in `-cpu` syntax, such as `Skylake-Server,avx512f=off`. */
 export async function flagsOfCpu(cpu: string, accelerator: Accelerator): Promise<string[]> {
   const known = parseFlagNames((await run(qemuProgram, ['-cpu', 'help'])).stdout);
   const [name = '', ...options] = cpu.split(',');
@@ -76,7 +79,10 @@ export async function flagsOfCpu(cpu: string, accelerator: Accelerator): Promise
     .sort();
 }
 
-/** Names that `-cpu help` lists as CPUID flags: a CPU's properties have others too, and second spellings. */
+/**
+ * Parses the CPUID flag names from the output of `-cpu help`. They distinguish real flags from a CPU's other
+ * properties and from aliases.
+ */
 export function parseFlagNames(help: string): Set<string> {
   const list = /Recognized CPUID flags:\n((?: .*\n?)+)/.exec(help)?.[1] ?? '';
   return new Set(list.split(/\s+/).filter(Boolean));
@@ -89,7 +95,7 @@ interface Answer {
   readonly id?: string;
 }
 
-/** A QEMU without a guest expands the model into its properties. */
+/** Starts QEMU without a machine and asks it to expand the CPU model into its properties. */
 function expandedModel(
   model: { readonly name: string; readonly props: Readonly<Record<string, boolean>> },
   accelerator: Accelerator,

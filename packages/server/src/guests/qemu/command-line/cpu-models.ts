@@ -1,4 +1,7 @@
-/** Custom processor models of the cluster: virtual-guest/cpu-models.conf. A guest names one as `cpu: custom-NAME`. */
+/**
+ * Reads the cluster's custom CPU models from virtual-guest/cpu-models.conf. A VM selects one with
+ * `cpu: custom-NAME`.
+ */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -13,17 +16,17 @@ import type { QemuHost } from './host-input.ts';
 export const cpuModelsPath = 'virtual-guest/cpu-models.conf';
 export const cpuModelType = 'cpu-model';
 
-/** The options of a model; `cputype` has no place in it. */
+/** Options of a custom model, which cannot include `cputype`. */
 export type CustomCpu = Omit<QemuCpu, 'cputype'>;
 
 export function cpuModelSections(store: ConfigStore): Section[] {
   return parseSections(store.get(cpuModelsPath)?.text ?? '').filter(({ type }) => type === cpuModelType);
 }
 
-/** The name without the `custom-` that guests put in front. */
+/** Strips the `custom-` prefix that VM configs use. */
 export const bareModelName = (name: string): string => name.replace(/^custom-/, '');
 
-/** Throws 'not-found'. */
+/** Returns the config section of a custom model. Throws 'not-found' if the model does not exist. */
 export function requireCpuModel(store: ConfigStore, name: string): Section {
   const id = bareModelName(name);
   const found = cpuModelSections(store).find((one) => one.id === id);
@@ -39,7 +42,10 @@ export function requireCpuModel(store: ConfigStore, name: string): Section {
   return found;
 }
 
-/** The options of a stored model. Throws 'parameter' when somebody has edited it into nonsense. */
+/**
+ * Parses the options of a stored model. Throws 'parameter' if they are invalid, for example after a manual
+ * edit.
+ */
 export function customCpu(section: Section): CustomCpu {
   const text = section.lines.map(([key, value]) => `${key}=${value}`).join(',');
   try {
@@ -53,7 +59,7 @@ export function customCpu(section: Section): CustomCpu {
   }
 }
 
-/** Part of a start: the model that the guest names. */
+/** Resolves the VM's custom CPU model, if any, during VM start. */
 export function customCpuOf({
   services,
   config,

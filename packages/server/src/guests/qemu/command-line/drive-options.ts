@@ -1,4 +1,4 @@
-/** Reading the disk keys of a configuration. */
+/** Parses the drive keys of a VM config. */
 import {
   driveAddress,
   type QemuConfig,
@@ -15,11 +15,11 @@ export interface ConfiguredDrive {
   readonly index: number;
   readonly options: QemuDrive;
   readonly cdrom: boolean;
-  /** A CD-ROM drive without a disc. */
+  /** True for a CD-ROM drive with no disc. */
   readonly empty: boolean;
 }
 
-/** All drives, in the order of their buses. */
+/** Returns all drives, ordered by bus. */
 export function configuredDrives(config: QemuConfig): ConfiguredDrive[] {
   const drives: ConfiguredDrive[] = [];
   for (const key of qemuDriveKeys) {
@@ -33,7 +33,7 @@ export function configuredDrives(config: QemuConfig): ConfiguredDrive[] {
   return drives;
 }
 
-/** Whether the text of a disk key describes a CD-ROM drive. */
+/** Returns true if the drive value describes a CD-ROM drive. */
 export function isCdrom(text: string): boolean {
   return (
     text.split(',').some((part) => part === 'media=cdrom') ||

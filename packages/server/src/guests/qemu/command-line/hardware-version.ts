@@ -1,11 +1,10 @@
 /**
- * Which virtual hardware a guest has, besides what its machine version says. An operating system knows its devices by
- * their places and numbers, so a guest keeps those that it was made with:
+ * Defines the virtual hardware version, which complements the machine version. A guest OS identifies devices
+ * by their addresses and numbers, so a VM keeps the layout that it was created with:
+ * - 1: Ryokan's own layout, used when the config has no version key.
+ * - 2: the Proxmox VE layout, so that imported guests find their devices at the same addresses.
  *
- *     1   Ryokan's own, for guests whose documents do not say what they have
- *     2   that of Proxmox VE, so that guests from there find everything where it was
- *
- * The key goes with the configuration into snapshots and clones.
+ * Snapshots and clones inherit the key as part of the config.
  */
 import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
 
@@ -13,23 +12,32 @@ export type HardwareVersion = 1 | 2;
 
 export const hardwareKey = 'hardware-version';
 
-/** What new guests get, and those that come from elsewhere. */
+/** Hardware version for new and imported VMs. */
 export const newestHardware: ConfigProperties = { [hardwareKey]: '2' };
 
-/** The properties of a document with what it means when it says nothing: it is older than the key. */
+/**
+ * Returns the properties with the default hardware version filled in. A config without the key predates it
+ * and has version 1.
+ */
 export const withHardware = (properties: ConfigProperties): ConfigProperties => ({
   [hardwareKey]: '1',
   ...properties,
 });
 
-/** A document that replaces another one of the same guest: its hardware stays where the new text says nothing. */
+/**
+ * Carries the hardware version over to a replacement config of the same VM, unless the new config specifies
+ * one.
+ */
 export function keepHardware(before: ConfigProperties, after: GuestConfigFile): GuestConfigFile {
   const version = before[hardwareKey];
   if (version === undefined || after.properties[hardwareKey] !== undefined) return after;
   return { ...after, properties: { ...after.properties, [hardwareKey]: version } };
 }
 
-/** The text of a configuration from Proxmox VE, otherwise unchanged, with the key in the guest and each of its snapshots. */
+/**
+ * Adds the hardware version key to the main section and every snapshot of a Proxmox VE config. The rest of
+ * the text is unchanged.
+ */
 export function markForeignConfig(text: string): string {
   if (new RegExp(`^${hardwareKey}:`, 'm').test(text)) return text;
   const line = `${hardwareKey}: ${newestHardware[hardwareKey]}\n`;

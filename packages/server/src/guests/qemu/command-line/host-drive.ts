@@ -1,4 +1,7 @@
-/** Drives that are a file or device of the node itself: its CD-ROM drive (`cdrom`), or an absolute path. Root sets them. */
+/**
+ * Resolves drives that are backed by a host file or device, either the host's CD-ROM drive (`cdrom`) or an
+ * absolute path. Only root can configure them.
+ */
 
 import { chownSync, realpathSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -9,13 +12,17 @@ import { guestUser, requireUser } from '../../../host/process/users.ts';
 import { type DriveValue, isCdrom } from '../drive-value.ts';
 import type { ResolvedVolume } from './host-input.ts';
 
-/** The node's first CD-ROM drive, as Debian names it. */
+/** Debian's name for the first CD-ROM drive of the host. */
 const nodeDrive = '/dev/cdrom';
 
-/** How QEMU opens such a drive; undefined when it is none. Devices are given to the user of the guests. */
+/**
+ * Resolves a host drive for QEMU, or returns undefined for any other drive. Changes the owner of a block
+ * device to the account that VMs run as.
+ */
 export function hostDrive(drive: DriveValue): ResolvedVolume | undefined {
   const volume = describeHostDrive(drive);
-  // QEMU opens it without any right of its own; udev gives it back when the device comes anew.
+  // QEMU is unprivileged and needs to own the device. udev restores the owner when it recreates the device
+  // node.
   if (volume && volume.source.driver !== 'file')
     chownSync(realpathSync(pathOf(drive)), requireUser(guestUser).uid, -1);
   return volume;
@@ -23,7 +30,7 @@ export function hostDrive(drive: DriveValue): ResolvedVolume | undefined {
 
 const pathOf = ({ file }: DriveValue): string => (file === 'cdrom' ? nodeDrive : file);
 
-/** The same, and the device stays whose it is. */
+/** Like `hostDrive`, but does not change the owner of the device. */
 export function describeHostDrive(drive: DriveValue): ResolvedVolume | undefined {
   if (drive.file !== 'cdrom' && !drive.file.startsWith('/')) return undefined;
   const filename = pathOf(drive);
@@ -51,7 +58,10 @@ export function describeHostDrive(drive: DriveValue): ResolvedVolume | undefined
   };
 }
 
-/** The kernel names the type of a SCSI device, 0 for a disk; other block devices and partitions have none. */
+/**
+ * Returns true for a SCSI disk, which has type 0 in sysfs. Partitions and non-SCSI block devices have no
+ * `type` file.
+ */
 const isScsiDisk = (device: string): boolean =>
   readTextIfPresent(`/sys/class/block/${basename(device)}/device/type`)?.trim() === '0';
 

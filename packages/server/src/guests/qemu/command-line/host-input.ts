@@ -1,7 +1,7 @@
 /**
- * Everything that the command line of a guest needs from outside its configuration. The start of a guest gathers it
- * (activates volumes, makes taps, starts swtpm); the command line itself is then a pure function of configuration and
- * this.
+ * Defines all inputs to the QEMU command line that do not come from the VM config. The start sequence
+ * collects them by activating volumes, creating tap devices and starting swtpm. The command line is then a
+ * pure function of the config and these inputs.
  */
 
 import { join } from 'node:path';
@@ -10,114 +10,125 @@ import type { QemuCpu } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { QemuBlockSource } from '../../../storage/driver.ts';
 
-/** How a volume is opened. */
+/** Describes how QEMU opens a volume. */
 export interface ResolvedVolume {
   readonly source: QemuBlockSource;
   readonly format: 'raw' | 'qcow2' | 'vmdk' | 'qed' | 'qcow' | 'cloop' | 'luks';
-  /** Of an encrypted disk: id of its key in QEMU. */
+  /** ID of the QEMU secret that holds the key of an encrypted disk. */
   readonly keyId?: string;
-  /** Layers that it rests on, the upper one first, where snapshots are files of a chain. */
+  /** Backing images from top to bottom, on storages that keep snapshots as a chain of files. */
   readonly layers?: readonly QemuBlockSource[];
-  /** The volume cannot be written, whatever the configuration says. */
+  /** True if the volume is read-only, regardless of the config. */
   readonly readOnly?: boolean;
-  /** False: the storage does not allow O_DIRECT; the node's page cache is used then. */
+  /** False if the storage does not support O_DIRECT, in which case the host's page cache is used. */
   readonly directIo?: boolean;
-  /** False: no SCSI disk stands behind it that could answer the guest's commands itself (`scsiblock`). */
+  /** False if the volume is not a SCSI disk and so cannot handle SCSI passthrough (`scsiblock`). */
   readonly scsiDisk?: boolean;
 }
 
-/** A tap device that was made for the guest's user. */
+/** A tap device created for the account that the VM runs as. */
 export interface ResolvedTap {
   readonly ifname: string;
-  /** Let the kernel's vhost-net move the packets of a virtio network device (/dev/vhost-net can be opened). */
+  /**
+   * True if /dev/vhost-net is accessible, so that the kernel can process the packets of a virtio network
+   * device.
+   */
   readonly vhost: boolean;
   /** MTU of the bridge. */
   readonly bridgeMtu?: number;
 }
 
-/** A device of the node that is passed through, found by address or mapping. */
+/** A host PCI device for passthrough, resolved from an address or a mapping. */
 export interface ResolvedPci {
-  /** Addresses of its functions, `0000:01:00.0` first. */
+  /** Addresses of the device's functions, starting with function 0, such as `0000:01:00.0`. */
   readonly functions: readonly string[];
-  /** For mediated devices: the device's folder below /sys/bus/mdev/devices. */
+  /** Directory of a mediated device under /sys/bus/mdev/devices. */
   readonly mdevPath?: string;
 }
 
 export interface QemuHost {
   readonly vmid: number;
-  /** What the node found to work, see host/hardware/accelerator.ts; the guest's key `kvm` overrules it. */
+  /**
+   * Accelerator detected on this node (see host/hardware/accelerator.ts). The VM's `kvm` key overrides it.
+   */
   readonly accelerator: 'kvm' | 'tcg';
   /** Version of the installed QEMU. */
   readonly qemuVersion: readonly [major: number, minor: number];
-  /** CPU models that this QEMU knows, when the caller asked it; unknown ones are then refused with a clear text. */
+  /** CPU models that this QEMU supports. If provided, unknown models are rejected with a clear error. */
   readonly cpuModels?: ReadonlySet<string>;
   readonly cpuVendor?: 'intel' | 'amd';
-  /** Text of -cpu that a saved state was made with; it holds instead of the configuration's. */
+  /** The `-cpu` value that a saved state was created with. Overrides the config. */
   readonly savedCpu?: string;
-  /** Machine type that the guest has already, running or saved; it holds instead of the configuration's. */
+  /** Machine type of a running or saved VM. Overrides the config. */
   readonly machine?: string;
-  /** `host_mtu` of its VirtIO network devices by configuration key, likewise; 0: without one. */
+  /**
+   * `host_mtu` of each VirtIO network device of a running or saved VM, by config key. Overrides the config. 0
+   * means that the device has no `host_mtu`.
+   */
   readonly savedMtus?: Readonly<Record<string, number>>;
-  /** The custom model that `cpu: custom-NAME` means. */
+  /** The custom model that `cpu: custom-NAME` refers to. */
   readonly customCpu?: Omit<QemuCpu, 'cputype'>;
-  /** Logical CPUs of the node; more for one guest would only make it slower. */
+  /** Number of logical CPUs on the node. Giving a VM more would only slow it down. */
   readonly cpuCount: number;
-  /** Bytes of memory of the node: no guest gets more. */
+  /** Total memory of the node in bytes, which is the upper limit for a VM. */
   readonly memoryTotal: number;
-  /** Bits of a physical address of the node's CPUs, where they tell. */
+  /** Physical address width of the node's CPUs, if they report it. */
   readonly addressBits?: number;
-  /** Folder for sockets, writable for the guest's user. */
+  /** Directory for sockets. The account that the VM runs as must be able to write to it. */
   readonly runDir: string;
-  /** Volumes by configuration key (`scsi0`, `efidisk0`); those with `none` need no entry. */
+  /** Volumes by config key, such as `scsi0` or `efidisk0`. Drives set to `none` need no entry. */
   readonly volumes: Readonly<Record<string, ResolvedVolume>>;
-  /** Taps by configuration key, for network devices with a bridge. */
+  /** Tap devices by config key, for network devices that have a bridge. */
   readonly taps: Readonly<Record<string, ResolvedTap>>;
-  /** PCI devices by configuration key. */
+  /** PCI devices by config key. */
   readonly pciDevices?: Readonly<Record<string, ResolvedPci>>;
-  /** Devices of the node read and write the guest's memory, so all of it has to stay in place. */
+  /** True if all guest memory must be pinned because passthrough devices access it by DMA. */
   readonly locksMemory?: boolean;
-  /** USB devices that configuration keys with `mapping` mean, as `1234:5678` or `1-2.3`. */
+  /** Resolved USB devices for config keys that use `mapping`, in the form `1234:5678` or `1-2.3`. */
   readonly usbMappings?: Readonly<Record<string, string>>;
-  /** Sockets of virtiofsd by configuration key. */
+  /** virtiofsd sockets by config key. */
   readonly virtiofsSockets?: Readonly<Record<string, string>>;
-  /** Socket of the swtpm that serves tpmstate0. */
+  /** Socket of the swtpm process for tpmstate0. */
   readonly tpmSocket?: string;
-  /** Folder of the UEFI firmware; Debian's package ovmf: /usr/share/OVMF. */
+  /** Directory of the UEFI firmware. Debian's ovmf package uses /usr/share/OVMF. */
   readonly ovmfDir: string;
-  /** A copy of the variables template (see ovmfFiles) for UEFI guests without efidisk0; lost when the guest stops. */
+  /**
+   * Temporary copy of the variable store template (see `ovmfFiles`) for a UEFI VM without efidisk0. It is
+   * discarded when the VM stops.
+   */
   readonly temporaryEfiVars?: string;
-  /** Mounted hugetlbfs by page size in MiB. */
+  /** hugetlbfs mount points by page size in MiB. */
   readonly hugepagePaths?: Readonly<Partial<Record<2 | 1024, string>>>;
-  /** Keyboard of viewers that send characters, for guests whose configuration names none. */
+  /** Default keyboard layout for viewers that send characters. Used if the VM config sets none. */
   readonly keyboard?: string;
-  /** io_uring can be used here. */
+  /** True if io_uring is available on this node. */
   readonly ioUring: boolean;
-  /** Wait for `cont` before the first instruction, so that the starter can finish its preparations. */
+  /** Starts the VM paused until `cont` is sent, so that the caller can finish its setup. */
   readonly startPaused?: boolean;
-  /** Wait for an incoming migration (or a saved state) that is announced by QMP. */
+  /** Makes QEMU wait for an incoming migration or saved state, which is started later over QMP. */
   readonly incoming?: boolean;
 }
 
-/** Sockets and files of a running guest below the run folder. */
+/** Sockets and files of a running VM in the run directory. */
 export interface GuestRunPaths {
-  /** QMP for commands: one client at a time, the holder of the guest's lock. */
+  /** QMP socket for commands. It accepts one client at a time, which is the holder of the guest lock. */
   readonly qmp: string;
-  /** QMP for the daemon, which listens for events as long as the guest runs. */
+  /** QMP socket on which the daemon listens for events while the VM runs. */
   readonly event: string;
   readonly vnc: string;
-  /** SPICE, for guests whose graphics card goes with it. */
+  /** SPICE socket, used if the display type supports SPICE. */
   readonly spice: string;
-  /** Channel to the guest agent. */
+  /** Guest agent socket. */
   readonly qga: string;
-  /** Written by the start of the guest. */
+  /** PID file, written when the VM starts. */
   readonly pid: string;
   serial(index: number): string;
 }
 
-/** The longest path that fits into sockaddr_un with its ending zero (unix(7)). */
+/** Maximum path length that fits into `sockaddr_un` with its terminating NUL. See unix(7). */
 const longestSocketPath = 107;
 
-/** Throws RyokanError 'unsupported' when the folder's path is too long for Unix sockets. */
+/** Returns the paths for a VM. Throws 'unsupported' if the directory path is too long for Unix sockets. */
 export function guestRunPaths(runDir: string, vmid: number): GuestRunPaths {
   const path = (ending: string) => join(runDir, `${vmid}.${ending}`);
   if (Buffer.byteLength(path('serial0')) > longestSocketPath) {
@@ -140,9 +151,12 @@ export function guestRunPaths(runDir: string, vmid: number): GuestRunPaths {
   };
 }
 
-/** Where a QEMU that starts finds the key of its encrypted disks: beside its standard files. */
+/**
+ * Path from which QEMU reads the disk encryption key at startup. The key is passed as the first file
+ * descriptor after stdio.
+ */
 export const keyAtStart = '/dev/fd/3';
 
-/** The id of that key, when one of the disks needs it. */
+/** Returns the ID of the disk encryption key, or undefined if no disk is encrypted. */
 export const keyIdOf = ({ volumes }: Pick<QemuHost, 'volumes'>): string | undefined =>
   Object.values(volumes).find((volume) => volume.keyId !== undefined)?.keyId;

@@ -12,7 +12,7 @@ describe('pinMachine', () => {
     [{ ...windows, machine: 'pc-q35-6.1' }, {}, 'pc-q35-6.1'],
     [{ ostype: 'l26', machine: 'q35' }, {}, 'q35'],
     [{}, {}, undefined],
-    // Changes of a guest that is there: only the machine itself.
+    // For an existing VM, the version is pinned only when `machine` itself changes.
     [{ machine: 'q35' }, windows, 'pc-q35-7.2'],
     [{ memory: '2048' }, windows, undefined],
   ])('%j on %j: %s', (values, present, machine) => {
@@ -24,7 +24,7 @@ describe('typeForStart', () => {
   const start = (properties: Record<string, string>, hardware: 1 | 2) =>
     typeForStart(requireQemuConfig(properties, 100), [10, 0], hardware);
   test.each([
-    // Of guests from Proxmox VE only what 9.1 and newer have written down counts.
+    // For Proxmox VE VMs, creation-qemu is honored only from 9.1 on.
     [{ ostype: 'win10', meta: 'creation-qemu=6.2.0,ctime=1' }, 'pc-i440fx-5.1', 'pc-i440fx-6.2'],
     [{ ostype: 'win10', machine: 'q35', meta: 'creation-qemu=6.2.0' }, 'pc-q35-5.1', 'pc-q35-6.2'],
     [{ ostype: 'win10', meta: 'creation-qemu=9.2.0' }, 'pc-i440fx-9.2+pve1', 'pc-i440fx-9.2+pve1'],

@@ -1,6 +1,7 @@
 /**
- * Which machine version a guest keeps. Without one it gets the newest of QEMU at each start, which Linux does not mind;
- * Windows takes moved devices for new hardware, up to a disk that it does not boot from any more.
+ * Pins the machine version of Windows VMs. An unpinned VM gets QEMU's newest version at each start. Linux
+ * tolerates that, but Windows treats relocated devices as new hardware and may even fail to boot from its
+ * disk.
  */
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
@@ -13,20 +14,26 @@ import { isWindows } from './windows.ts';
 
 type Version = readonly [major: number, minor: number];
 
-/** What Windows guests without any word about it were made on, or what is close enough: the rule of Proxmox VE. */
+/**
+ * Version assumed for Windows VMs that have no recorded creation version. This is the same approximation that
+ * Proxmox VE uses.
+ */
 const versionBeforeMeta: Version = [5, 1];
-/** From this version on, Proxmox VE believes the word that there is. */
+/** Oldest recorded creation version that Proxmox VE honors. */
 const firstTrusted: Version = [9, 1];
 
-/** The type `q35` as `pc-q35-7.2`; undefined for one that has a version, or is none of a PC. */
+/**
+ * Adds a version to a machine type, for example turning `q35` into `pc-q35-7.2`. Returns undefined if the
+ * type is already versioned or is not a PC type.
+ */
 function withVersion({ type }: QemuMachine, version: Version): string | undefined {
   const board = { pc: 'pc-i440fx', q35: 'pc-q35' }[type ?? 'pc'];
   return board === undefined ? undefined : versionedType(board, version);
 }
 
 /**
- * The values with the present machine version written down, where a Windows guest is made or gets another machine.
- * `present` is its configuration so far.
+ * Returns `values` with the machine type pinned to the installed QEMU version if a Windows VM is being
+ * created or its `machine` key is changing. `present` is the VM's current config.
  */
 export function pinMachine(
   values: ConfigProperties,
@@ -44,8 +51,8 @@ export function pinMachine(
 }
 
 /**
- * The machine type for a start: a Windows guest whose configuration says no version gets that of the QEMU that it was
- * made with, as far as this one has it.
+ * Returns the machine type to start a VM with. An unpinned Windows VM gets the version of the QEMU that it
+ * was created with, capped at the installed version.
  */
 export function typeForStart(config: QemuConfig, installed: Version, hardware: HardwareVersion): string {
   const machine = configuredMachine(config);
@@ -61,7 +68,7 @@ function versionMadeWith(config: QemuConfig, hardware: HardwareVersion): Version
   return made;
 }
 
-/** The QEMU that the guest was made with, as far as its configuration knows. */
+/** Returns the QEMU version that the VM was created with, if its config records it. */
 export function creationVersion(config: QemuConfig): Version | undefined {
   const made = /creation-qemu=(\d+\.\d+)/.exec(config.meta ?? '')?.[1];
   return made === undefined ? undefined : parseVersion(made);

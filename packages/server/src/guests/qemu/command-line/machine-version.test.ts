@@ -8,7 +8,7 @@ test.each([
   ['pc-q35-9.2+pve1', [9, 2, 1], true],
   ['pc-q35-10.0.2', [9, 2, 1], true],
   ['pc-5.1', [6, 0, 0], false],
-  // Without a version: the newest that this QEMU has.
+  // An unversioned type resolves to the newest version of the installed QEMU.
   ['q35', [10, 0, 1], true],
   ['pc', [10, 1, 0], false],
 ] as const)('%s is at least %j: %s', (type, [major, minor, revision], expected) => {

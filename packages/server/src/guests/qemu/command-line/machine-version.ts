@@ -1,4 +1,7 @@
-/** Versions of machine types: `pc-q35-9.2+pve1` is QEMU's 9.2 with the first change that Proxmox VE made to it. */
+/**
+ * Parses and compares machine type versions. For example, `pc-q35-9.2+pve1` is QEMU's version 9.2 with the
+ * first Proxmox VE revision.
+ */
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { machineFields, type QemuMachine } from '@ryokan/api/schema/qemu-options.ts';
 import { optionOf } from '../config.ts';
@@ -6,16 +9,22 @@ import { optionOf } from '../config.ts';
 export interface MachineVersion {
   readonly major: number;
   readonly minor: number;
-  /** What stands behind `+pve`. */
+  /** The number after `+pve`. */
   readonly revision: number;
 }
 
-/** The newest revision that a version of QEMU has, where there is one. Each changes hardware; see the uses of isAtLeast. */
+/**
+ * Latest revision for each QEMU version that has any. Each revision changes the virtual hardware. See the
+ * callers of `isAtLeast`.
+ */
 const newestRevisions: Readonly<Record<string, number>> = { '4.1': 2, '9.2': 1, '10.0': 1, '11.0': 2 };
 
 const newestRevision = (major: number, minor: number): number => newestRevisions[`${major}.${minor}`] ?? 0;
 
-/** The version of a machine type. One without a version, `q35`, is the newest that the installed QEMU has. */
+/**
+ * Returns the version of a machine type. An unversioned type such as `q35` resolves to the newest version of
+ * the installed QEMU.
+ */
 export function machineVersion(type: string, installed: readonly [number, number]): MachineVersion {
   const [, major, minor, revision] = /-(\d+)\.(\d+)(?:\.\d+)*(?:\+pve(\d+))?/.exec(type) ?? [];
   if (major === undefined || minor === undefined) {
@@ -29,7 +38,7 @@ export function isAtLeast(version: MachineVersion, major: number, minor: number,
   return (steps.find((step) => step !== 0) ?? 0) >= 0;
 }
 
-/** `pc-i440fx-9.2+pve1` for a board and a version. */
+/** Formats a board and version as a machine type with the latest revision, such as `pc-i440fx-9.2+pve1`. */
 export function versionedType(board: string, [major, minor]: readonly [number, number]): string {
   const revision = newestRevision(major, minor);
   return `${board}-${major}.${minor}${revision > 0 ? `+pve${revision}` : ''}`;
@@ -40,12 +49,12 @@ const hasVersion = (type: string | undefined): boolean => /-\d/.test(type ?? '')
 export const configuredMachine = (config: QemuConfig): QemuMachine =>
   optionOf(config, 'machine', machineFields) ?? {};
 
-/** Whether the guest takes the newest version at every start. */
+/** Returns true if the machine type has no version, so that the VM gets the newest one at every start. */
 export const isUnversioned = (config: QemuConfig): boolean => !hasVersion(configuredMachine(config).type);
 
 /**
- * The machine type of a running guest as a start can take it again. QEMU knows its own version only; the revision is
- * that of the guest's configuration.
+ * Returns the machine type of a running VM in a form that can be used to start it again. QEMU reports only
+ * its own version, so the revision is derived from the VM config.
  */
 export function runningMachineType(config: QemuConfig, qomType: string): string {
   const type = qomType.replace(/-machine$/, '');

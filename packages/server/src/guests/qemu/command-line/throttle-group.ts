@@ -1,18 +1,22 @@
 /**
- * The limits of a disk in a running guest: an object of QEMU's that the filter on top of its image names. Each filter has
- * a group of its own, as while a disk moves its new place must be filled without limits, beside the old one that keeps them.
+ * Manages the I/O limits of a running VM's disks. The limits are stored in a QEMU throttle group, which the
+ * filter above the image refers to. Each filter has its own group, so that the target of a disk move can be
+ * filled unthrottled while the source keeps its limits.
  */
 import type { QemuDrive } from '@ryokan/api/schema/qemu-drive.ts';
 import { driveGraph, throttleGroupOf } from '../qmp/block-graph.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { throttleLimits } from './devices/block.ts';
 
-/** Makes the group of a filter that is about to be added; it limits nothing. */
+/** Creates a throttle group without limits for a filter that is about to be added. */
 export async function addFreeGroup(qmp: QmpClient, root: string): Promise<void> {
   await qmp.execute('object-add', { 'qom-type': 'throttle-group', id: throttleGroupOf(root), limits: {} });
 }
 
-/** Limits a disk as its options say from now on. A limit that is not set is sent as none: QEMU keeps what it is not told. */
+/**
+ * Applies the I/O limits in a disk's options. Unset limits are explicitly cleared, because QEMU keeps any
+ * value that is omitted.
+ */
 export async function setLimits(qmp: QmpClient, key: string, options: QemuDrive): Promise<void> {
   const none: Record<string, number> = {};
   for (const kind of ['bps', 'iops']) {
@@ -27,7 +31,10 @@ export async function setLimits(qmp: QmpClient, key: string, options: QemuDrive)
   await qmp.execute('qom-set', { path: `/objects/${throttleGroupOf(root)}`, property: 'limits', value });
 }
 
-/** Removes the groups of a disk but that of the filter `root`, which may be absent. Their own filters have to be gone. */
+/**
+ * Removes all throttle groups of a disk except the one for the filter `root`, if given. The filters that used
+ * them must already be removed.
+ */
 export async function dropGroups(qmp: QmpClient, key: string, root?: string): Promise<void> {
   const objects = await qmp.execute<{ name: string }[]>('qom-list', { path: '/objects' });
   const own = new RegExp(`^throttle-${key}(?:-\\d+)?$`);

@@ -1,7 +1,7 @@
 /**
- * Block jobs of a running guest that copy an image into another: started, followed, ended. The jobs are made with
- * `auto-dismiss` off, so that an error can still be read when they have ended; see the QMP reference, section "Block
- * devices" and "Background jobs".
+ * Starts, monitors and ends the block jobs that mirror the disks of a running VM. Jobs are created with
+ * `auto-dismiss` off so that their error can still be read after they end. See "Block devices" and
+ * "Background jobs" in the QMP reference.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -9,7 +9,7 @@ import { holdWhile, type MustWait } from '../../../host/process/pause-when-full.
 import { type NodeNames, removeNodes, rootNode } from '../qmp/block-graph.ts';
 import { type JsonObject, nextEvent, type QmpClient } from '../qmp/client.ts';
 
-/** A copy under way: its job and the nodes of its target, the upper one first. */
+/** A mirror in progress, with its job ID and the names of its target nodes from top to bottom. */
 export interface Mirror {
   readonly job: string;
   readonly nodes: readonly string[];
@@ -17,35 +17,44 @@ export interface Mirror {
 
 interface Job {
   readonly id: string;
-  /** created, running, ready, waiting, pending, aborting, concluded, … */
+  /** QEMU job status, such as created, running, ready, waiting, pending, aborting or concluded. */
   readonly status: string;
   readonly 'current-progress': number;
   readonly 'total-progress': number;
   readonly error?: string;
 }
 
-/** Looks at jobs at least this often (ms): their progress comes with no event. */
+/** Maximum interval between job status queries. QEMU emits no events for job progress. */
 const lookEvery = 400;
 
-/** QEMU flushes at the turns of a job, and answers nobody meanwhile: a slow storage takes its time (ms). */
+/**
+ * QMP timeout in ms for job commands. QEMU flushes on job state transitions and does not respond until the
+ * flush completes, which can take a long time on slow storage.
+ */
 const patience = { timeout: 600_000 };
 
-/** The name of the job that fills a node: known before either exists, for the undo. */
+/**
+ * Derives the job ID from the target's node names, so that the undo step can be registered before the job or
+ * the nodes exist.
+ */
 export function mirrorOf({ format, file }: Omit<NodeNames, 'root'>): Mirror {
   return { job: `mirror-${format}`, nodes: [format, file] };
 }
 
-/** The same for a target that takes the disk's place: with a filter of its own, as the device rests on one. */
+/**
+ * Like `mirrorOf`, but for a target that will replace the disk. Such a target needs its own throttle filter,
+ * because the device is attached to the filter.
+ */
 export function movingMirrorOf(names: NodeNames): Mirror {
   return { job: `mirror-${names.format}`, nodes: [names.root, names.format, names.file] };
 }
 
 export interface MirrorOptions {
-  /** Bytes a second. */
+  /** Rate limit in bytes per second. */
   readonly speed?: number | undefined;
 }
 
-/** Opens the target in QEMU and begins to copy the whole image of the disk `key` into it. */
+/** Opens the target in QEMU and starts a full copy of the disk `key` to it. */
 export async function startMirror(
   qmp: QmpClient,
   key: string,
@@ -56,7 +65,7 @@ export async function startMirror(
   await qmp.execute('blockdev-add', target);
   await qmp.execute('blockdev-mirror', {
     'job-id': job,
-    // QEMU mirrors only what no other node rests on, so the filter.
+    // QEMU can only mirror a root node, so the source is the throttle filter.
     device: await rootNode(qmp, key),
     target: nodes[0],
     sync: 'full',
@@ -66,8 +75,8 @@ export async function startMirror(
 }
 
 /**
- * Options that a target needs while it is filled, whatever the disk's own are: holes of the source stay holes. The filter
- * above the image decides about what the guest itself discards.
+ * Enables discard on a mirror target, regardless of the disk's options, so that holes in the source are
+ * preserved. The filter above the image still controls the guest's own discards.
  */
 export function sparseTarget(image: JsonObject): JsonObject {
   return { ...image, discard: 'unmap', file: { ...(image.file as JsonObject), discard: 'unmap' } };
@@ -75,13 +84,16 @@ export function sparseTarget(image: JsonObject): JsonObject {
 
 export interface WatchOptions {
   readonly signal?: AbortSignal;
-  /** 0..1 over all the jobs. */
+  /** Called with the combined progress of all jobs, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
-  /** Pauses the jobs while a target has no room. */
+  /** Pauses the jobs while a target storage is low on space. */
   readonly mustWait?: MustWait;
 }
 
-/** Resolves when every job has one of the statuses. Rejects with the job's error when one fails, or with the abort. */
+/**
+ * Waits until every job has reached one of `statuses`. Rejects with the job's error if a job fails, or with
+ * the abort reason if the signal is aborted.
+ */
 export async function untilJobs(
   qmp: QmpClient,
   mirrors: readonly Mirror[],
@@ -89,7 +101,7 @@ export async function untilJobs(
   { mustWait, ...options }: WatchOptions = {},
 ): Promise<void> {
   const hold = (isHeld: boolean) => {
-    // One that has just ended cannot be paused.
+    // Ignore errors, because a job that has just ended cannot be paused.
     for (const { job } of mirrors)
       void qmp.execute(isHeld ? 'job-pause' : 'job-resume', { id: job }).catch(() => {});
   };
@@ -122,8 +134,8 @@ async function followJobs(
 }
 
 /**
- * A job comes into a status that is waited for or ends, or it is time for the next look. Not at every change: QEMU 7.2
- * may answer in the middle of taking a job apart, and has been seen to crash then.
+ * Waits until a job reaches one of `statuses` or ends, or until the poll interval elapses. Other status
+ * changes are ignored because QEMU 7.2 can crash if it answers a query while it is tearing down a job.
  */
 const nextChange = (qmp: QmpClient, statuses: readonly string[], signal?: AbortSignal) =>
   nextEvent(qmp, 'JOB_STATUS_CHANGE', lookEvery, signal, ({ status }) =>
@@ -163,13 +175,16 @@ function failure(reason: AnyText): RyokanError {
     : new RyokanError('failed', msg('qemu.copyFailed')`The disk could not be copied: ${reason}`);
 }
 
-/** The jobs have caught up with the guest: they end here, and the targets stay as the disks are at this moment. */
+/**
+ * Ends mirror jobs that are in the ready state. Each target is left as a copy of its disk at this point in
+ * time.
+ */
 export async function endReady(qmp: QmpClient, mirrors: readonly Mirror[]): Promise<void> {
   for (const { job } of mirrors) await qmp.execute('block-job-cancel', { device: job }, patience);
   await untilJobs(qmp, mirrors, ['concluded']);
 }
 
-/** Forgets ended jobs and closes their targets, as far as nothing else in QEMU uses them. */
+/** Dismisses concluded jobs and closes their targets, unless QEMU still uses the nodes elsewhere. */
 export async function closeTargets(
   qmp: QmpClient,
   mirrors: readonly Mirror[],
@@ -182,9 +197,11 @@ export async function closeTargets(
 }
 
 /**
- * The job, which has caught up, puts its target in the place of what it copied. Rejects when it could not, or when QEMU
- * does not say. It replaces the whole drive, not the image below the filter: with `replaces`, QEMU 7.2 takes the lock of
- * the disk's I/O thread twice and hangs for good.
+ * Completes a ready mirror job, which switches the drive over to the target. Rejects if the switch fails or
+ * QEMU does not confirm it.
+ *
+ * The target replaces the whole drive instead of only the image below the filter. With the `replaces` option,
+ * QEMU 7.2 acquires the lock of the disk's I/O thread twice and deadlocks.
  */
 export async function switchOver(qmp: QmpClient, mirror: Mirror): Promise<void> {
   await qmp.execute('job-complete', { id: mirror.job }, patience);
@@ -192,27 +209,27 @@ export async function switchOver(qmp: QmpClient, mirror: Mirror): Promise<void> 
   await dismiss(qmp, mirror);
 }
 
-/** Lets a job that is held (`pending`) end. */
+/** Finalizes a job that is waiting in the `pending` state, then dismisses it. */
 export async function finalize(qmp: QmpClient, mirror: Mirror): Promise<void> {
   await qmp.execute('job-finalize', { id: mirror.job }, patience);
   await untilJobs(qmp, [mirror], ['concluded']);
   await dismiss(qmp, mirror);
 }
 
-/** It is done; a job that stays in QEMU's list harms nobody. */
+/** Errors are ignored because the job has finished and a stale entry in QEMU's job list is harmless. */
 const dismiss = (qmp: QmpClient, { job }: Mirror) => qmp.execute('job-dismiss', { id: job }).catch(() => {});
 
-/** Puts an end to a copy in whatever state it is and closes its target. Safe to repeat. */
+/** Cancels a mirror in any state and closes its target. Idempotent. */
 export async function abandon(qmp: QmpClient, mirror: Mirror): Promise<void> {
   await endJob(qmp, mirror.job);
   await removeNodes(qmp, mirror.nodes);
 }
 
-/** Puts an end to a job in whatever state it is. Safe to repeat. */
+/** Cancels and dismisses a job in any state. Idempotent. */
 export async function endJob(qmp: QmpClient, job: string): Promise<void> {
   let found = await findJob(qmp, job);
   if (found && found.status !== 'concluded') {
-    // It may end by itself at this moment.
+    // Ignore errors, because the job may conclude on its own before the cancel arrives.
     await qmp.execute('job-cancel', { id: job }, patience).catch(() => {});
     while (found && found.status !== 'concluded') {
       await nextChange(qmp, ['concluded']).happened;

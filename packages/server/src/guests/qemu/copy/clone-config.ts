@@ -1,10 +1,13 @@
-/** What the configuration of a clone takes over from its original, and what is new: identity, addresses, name. Pure. */
+/**
+ * Builds the config of a clone from its source, with a new name, UUIDs and MAC addresses. This module does no
+ * I/O.
+ */
 import { qemuNetKeys, qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { nameOfCopy } from '../../core/copy/clone-name.ts';
 import { disksOf } from './guest-disks.ts';
 
-/** What belongs to the original or to the moment of a snapshot. */
+/** Keys that are specific to the source VM or to a snapshot and are not copied to the clone. */
 const ownKeys: ReadonlySet<string> = new Set([
   'lock',
   'template',
@@ -20,18 +23,18 @@ const ownKeys: ReadonlySet<string> = new Set([
 ]);
 
 export interface CloneIdentity {
-  /** VMID of the original. */
+  /** VMID of the source VM. */
   readonly vmid: number;
   readonly name?: string | undefined;
   readonly description?: string | undefined;
-  /** The key `meta`: when and by which QEMU the guest was made. */
+  /** Value of the `meta` key, which records the creation time and QEMU version. */
   readonly meta: string;
   readonly newUuid: () => string;
-  /** A network device with another MAC address. */
+  /** Returns the network device value with a new MAC address. */
   readonly newNetDevice: (text: string) => string;
 }
 
-/** Everything but the disks, which the caller adds when it has made them. */
+/** Returns the clone's config without its disks. The caller adds the disks after creating them. */
 export function cloneProperties(original: ConfigProperties, identity: CloneIdentity): Record<string, string> {
   const disks = new Set(disksOf(original).map((disk) => disk.key));
   const clone: Record<string, string> = {};
@@ -47,7 +50,10 @@ export function cloneProperties(original: ConfigProperties, identity: CloneIdent
   return clone;
 }
 
-/** smbios1 with another UUID; its other fields, serial number and maker for instance, stay. */
+/**
+ * Returns the `smbios1` value with a new UUID. Other fields, such as serial number and manufacturer, are
+ * kept.
+ */
 function withUuid(smbios: string | undefined, uuid: string): string {
   const rest = (smbios ?? '').split(',').filter((part) => part !== '' && !part.startsWith('uuid='));
   return [`uuid=${uuid}`, ...rest].join(',');

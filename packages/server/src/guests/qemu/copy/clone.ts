@@ -1,4 +1,4 @@
-/** Clones of virtual machines, also of running ones, and of templates. */
+/** Clones VMs and templates. The source VM may be running. */
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -33,7 +33,7 @@ export interface VmCloneRequest extends CloneRequest {
   readonly name?: string | undefined;
 }
 
-/** Decides how the clone is made. Throws what forbids it. */
+/** Plans the clone. Throws if the VM cannot be cloned. */
 export async function planVmClone(services: GuestServices, request: CloneRequest): Promise<ClonePlan> {
   const plan = await planClone(services, qemuKind, request);
   const { vmid, snapname } = request;
@@ -47,7 +47,10 @@ export async function planVmClone(services: GuestServices, request: CloneRequest
   return plan;
 }
 
-/** Fills the claimed VMID `newid`. Everything made on the way is registered for undo. */
+/**
+ * Creates the clone under the already reserved VMID `newid`. Registers an undo step for everything it
+ * creates.
+ */
 export async function cloneGuest(
   services: GuestServices,
   request: VmCloneRequest,
@@ -96,7 +99,9 @@ async function fullCopies(
   return copies.map(({ target }) => target);
 }
 
-/** Drives for cloud-init get an empty volume of the clone's own; the next start writes it. */
+/**
+ * Gives each cloud-init drive a new, empty volume owned by the clone. The image is written at the next start.
+ */
 async function newCloudInit(
   services: GuestServices,
   { newid, storage }: CloneRequest,

@@ -1,4 +1,7 @@
-/** How copies that QEMU makes of a running guest's disks are taken back when their task fails or dies; see tasks/undo.ts. */
+/**
+ * Undo steps that clean up the mirror jobs of a running VM when their task fails or is interrupted. See
+ * tasks/undo.ts.
+ */
 
 import { msg } from '@ryokan/api/text.ts';
 import {
@@ -25,13 +28,17 @@ import type { QmpClient } from '../qmp/client.ts';
 import { closeUnused } from '../snapshot/layers.ts';
 import { abandon, endJob, type Mirror } from './block-jobs.ts';
 
-/** Ends a copy in a running guest: `{ vmid, job, nodes }`, the names of the nodes with blanks between them. */
+/**
+ * Cancels a mirror in a running VM. Arguments: `{ vmid, job, nodes }`, where `nodes` is a space-separated
+ * list of node names.
+ */
 export const endMirrorUndo = 'qemu.end-mirror';
-/** Lets a guest go on that was paused for a moment: `{ vmid }`. */
+/** Resumes a VM that was paused temporarily. Arguments: `{ vmid }`. */
 export const resumeUndo = 'qemu.resume';
 /**
- * A disk of a running guest that was moving from one volume to another: `{ vmid, disk, from, volid, job, nodes }`. QEMU
- * decides: when the disk is on the new volume, the configuration learns that; else the new volume goes.
+ * Resolves an interrupted live disk move according to QEMU's state. If the disk has switched to the new
+ * volume, the config is updated to match. Otherwise the new volume is removed. Arguments:
+ * `{ vmid, disk, from, volid, job, nodes }`.
  */
 export const settleMoveUndo = 'qemu.settle-move';
 
@@ -81,14 +88,14 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
   await limitAgain(services, guest, textArg(args, 'disk'));
 }
 
-/** The new place of a disk has no limits as long as it is filled. */
+/** Reapplies the disk's I/O limits. The target of a move is unthrottled while the copy runs. */
 async function limitAgain(services: GuestServices, { vmid, file }: StoredGuest, disk: string): Promise<void> {
   const drives = configuredDrives(requireQemuConfig(file.properties, vmid));
   const drive = drives.find(({ key }) => key === disk);
   if (drive) await withQmp(services, vmid, (qmp) => setLimits(qmp, disk, drive.options));
 }
 
-/** Puts an end to a move in QEMU; says whether the disk is on its target by now. */
+/** Ends the mirror job of a move and returns true if the disk has already switched to the target. */
 async function settleMirror(qmp: QmpClient, disk: string, mirror: Mirror): Promise<boolean> {
   await endJob(qmp, mirror.job);
   await closeUnused(qmp, disk);

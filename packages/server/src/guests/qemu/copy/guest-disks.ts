@@ -1,4 +1,4 @@
-/** The disks of a virtual machine's configuration, as far as snapshots, clones, templates and moves are concerned. */
+/** Lists the disks in a VM config for snapshot, clone, template and move operations. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -6,7 +6,10 @@ import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestDisk } from '../../core/guest-kind.ts';
 import { type DriveValue, isCdrom, isCloudInit, namesVolume, parseDrive } from '../drive-value.ts';
 
-/** Disks with a volume, unused ones not counted. Throws 'unsupported' for a device or file of the node. */
+/**
+ * Returns the disks that are backed by a volume, excluding unused disks. Throws 'unsupported' if a disk is a
+ * host device or file.
+ */
 export function disksOf(properties: ConfigProperties): GuestDisk[] {
   const disks: GuestDisk[] = [];
   for (const key of qemuVolumeKeys) {
@@ -32,7 +35,7 @@ export interface CloudInitDrive extends GuestDisk {
   readonly drive: DriveValue;
 }
 
-/** Keys of drives for cloud-init, with their values. */
+/** Returns the cloud-init drives with their keys and parsed values. */
 export function cloudInitDrives(properties: ConfigProperties): CloudInitDrive[] {
   return qemuVolumeKeys
     .filter((key) => properties[key] !== undefined)

@@ -1,4 +1,4 @@
-/** Copies of the disks of a running guest, all of the same moment. */
+/** Copies all disks of a running VM at a single point in time. */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -24,7 +24,10 @@ import {
 } from './block-jobs.ts';
 import { endMirrorUndo, resumeUndo } from './copy-undos.ts';
 
-/** Fills the targets. The caller holds the guest's lock; on an error nothing of the copies is left in QEMU. */
+/**
+ * Copies the disks to their targets. The caller must hold the guest lock. On error, all jobs and target nodes
+ * are removed from QEMU.
+ */
 export async function copyLive(
   services: GuestServices,
   vmid: number,
@@ -55,7 +58,7 @@ export async function copyLive(
       await atOneMoment(services, vmid, qmp, task, () => endReady(qmp, mirrors));
       await closeTargets(qmp, mirrors);
     } catch (error) {
-      // Each for itself, so that one that resists does not keep the others.
+      // Clean up each mirror separately so that one failure does not block the others.
       for (const mirror of mirrors) {
         await abandon(qmp, mirror).catch((cause) =>
           task.log(msg('qemu.ofJob')`${mirror.job}: ${textOf(cause)}`),
@@ -66,7 +69,10 @@ export async function copyLive(
   });
 }
 
-/** The guest never reads a target, so the options of its disk do not matter; only holes do. */
+/**
+ * Returns the block node options for a target. The guest never reads the target, so the disk's own options
+ * are irrelevant and only sparseness matters.
+ */
 async function targetNode(services: GuestServices, volid: string, mirror: Mirror): Promise<JsonObject> {
   const { source, format, key } = await services.storage.imageSource(volid);
   const [name, file] = mirror.nodes;
@@ -80,8 +86,8 @@ async function targetNode(services: GuestServices, volid: string, mirror: Mirror
 }
 
 /**
- * Runs `work` while the guest writes nothing: its agent has frozen the file systems, so that they are clean in the copy;
- * without an agent the guest is paused, and the copy is as after a power cut.
+ * Runs `work` while the guest cannot write. The guest agent freezes the file systems so that they are clean
+ * in the copy. Without an agent the VM is paused instead, and the copy is only crash-consistent.
  */
 async function atOneMoment(
   services: GuestServices,

@@ -1,4 +1,4 @@
-/** Moving a disk to another storage or format, also while its guest runs. */
+/** Moves a disk to another storage or format, even while the VM is running. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -33,7 +33,7 @@ import { closeUnused } from '../snapshot/layers.ts';
 import { movingMirrorOf, sparseTarget, startMirror, switchOver, untilJobs } from './block-jobs.ts';
 import { resumeUndo, settleMoveUndo } from './copy-undos.ts';
 
-/** Throws what forbids the move. */
+/** Plans the move. Throws if the disk cannot be moved. */
 export async function planMove(services: GuestServices, request: MoveRequest): Promise<CopyPlan> {
   const { vmid, disk } = request;
   const guest = readForMove(services, qemuKind, request);
@@ -76,9 +76,9 @@ export async function moveDisk(
 }
 
 /**
- * QEMU copies while the guest goes on. When both are alike the guest stands still for the moment in which the disk and
- * the configuration are switched over, so that it writes nothing that the configured volume has not. Whatever breaks off
- * is settled by the undo, which asks QEMU on which of the two the disk is.
+ * Mirrors the disk while the VM keeps running. Once the target is in sync, the VM is paused while the disk
+ * and the config are switched over, so that no write can miss the configured volume. If the move is
+ * interrupted, the undo step asks QEMU which volume the disk is on.
  */
 async function moveLive(
   services: GuestServices,
@@ -91,7 +91,7 @@ async function moveLive(
   await withQmp(services, vmid, async (qmp) => {
     const names = await freshNodeNames(qmp, key);
     const mirror = movingMirrorOf(names);
-    // Undone after what comes later: the disk is settled first, then the guest goes on.
+    // Undo steps run in reverse order, so the move is resolved before the VM is resumed.
     const { status } = await qmp.execute<{ status: string }>('query-status');
     if (status === 'running') task.undo(resumeUndo, { vmid });
     const undo = (volid: string) =>
@@ -124,7 +124,10 @@ async function moveLive(
   });
 }
 
-/** The drive as it is configured; and the new image with its options, with a filter above it. */
+/**
+ * Returns the configured drive and the node tree for its new image, with the drive's options and a throttle
+ * filter on top.
+ */
 async function targetNode(
   services: GuestServices,
   vmid: number,
@@ -139,7 +142,7 @@ async function targetNode(
   if (!drive || !volume)
     throw new RyokanError('state', msg('qemu.noRunningDisk')`The running VM has no disk '${key}'.`);
   const { root } = driveNodes(drive, volume, hasIoUring(), names);
-  // The filter too, as it would keep the holes out of the copy.
+  // Enable discard on the filter too, or the copy would not be sparse.
   const node = { ...root, discard: 'unmap', file: sparseTarget(root.file as JsonObject) };
   return { drive, node };
 }

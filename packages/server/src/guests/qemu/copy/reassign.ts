@@ -1,4 +1,4 @@
-/** What giving a disk to another virtual machine needs beside the way that all guests go. */
+/** QEMU-specific steps for reassigning a disk to another VM. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ReassignOperations } from '../../core/copy/reassign.ts';
@@ -28,7 +28,7 @@ export const vmReassign: ReassignOperations = {
     }
     return drive.file;
   },
-  /** Not every bus has all options: `iothread` is none of an IDE disk. */
+  /** Rejects options that the target bus does not support, such as `iothread` on an IDE disk. */
   textFor(_services, { source, disk, targetDisk, volid }, size) {
     if (targetDisk.startsWith('unused')) return formatDrive(targetDisk, { file: volid });
     const drive = parseDrive(disk, source.file.properties[disk] ?? '');
@@ -46,7 +46,7 @@ export const vmReassign: ReassignOperations = {
     }
   },
   without: (file, disk) => ({ ...file, properties: withoutBootDevice(file.properties, disk) }),
-  /** An unused disk is nothing to QEMU. */
+  /** An unused disk is not attached in QEMU, so adding one is never a pending change. */
   with(file, key, text, running) {
     const change = { set: { [key]: text }, delete: [], revert: [], force: false };
     const changed = recordChanges(file, mergeChange(file, change, running && !key.startsWith('unused')));

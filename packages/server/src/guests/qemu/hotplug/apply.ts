@@ -1,6 +1,7 @@
 /**
- * Carries pending changes over to a running guest, one key after the other. Each holds in QEMU before the document says
- * so; what cannot change now, or fails, stays pending as if nothing had been tried.
+ * Applies pending changes to a running VM one key at a time. Each change takes effect in QEMU before the
+ * config file is updated. A change that fails or cannot be hotplugged stays pending as if it had not been
+ * attempted.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -44,7 +45,7 @@ const byKey: Readonly<Record<string, Applier>> = {
   tablet: changeTablet,
 };
 
-/** How a key changes while the guest runs; undefined: only the next start can. */
+/** Returns the function that hotplugs a key, or undefined if changing the key requires a restart. */
 function applierOf(key: string): Applier | undefined {
   if (Object.hasOwn(byKey, key)) return byKey[key];
   if (driveAddress(key)) return changeDrive;
@@ -53,8 +54,8 @@ function applierOf(key: string): Applier | undefined {
 }
 
 /**
- * Changes `keys` of a running guest as far as they are pending. The caller holds the guest's lock. Never rejects for
- * what QEMU or the guest refuses; that is in the answer, and the key stays pending.
+ * Applies the pending changes among `keys` to a running VM. The caller must hold the guest lock. If QEMU or
+ * the guest refuses a change, the key stays pending and the problem is returned instead of thrown.
  */
 export async function applyToRunning(
   services: GuestServices,
@@ -83,14 +84,20 @@ export async function applyToRunning(
   return problemsOf(waiting);
 }
 
-/** What goes makes room for what comes; memory and CPUs before devices that may need them. */
+/**
+ * Returns the pending keys that can be hotplugged. Removals come first so that they free resources for
+ * additions.
+ */
 function inOrder(file: GuestConfigFile, keys: readonly string[]): string[] {
   const { properties, delete: removed } = file.pending;
   const due = [...new Set(keys)].filter((key) => applierOf(key) !== undefined);
   return [...due.filter((key) => key in removed), ...due.filter((key) => key in properties)];
 }
 
-/** Stores what holds now. Never rejects for what QEMU or the guest refuses. */
+/**
+ * Applies one key and stores the resulting state in the config. Does not reject if QEMU or the guest refuses
+ * the change.
+ */
 async function applyKey(
   services: GuestServices,
   vmid: number,
@@ -125,10 +132,15 @@ function withValue(file: GuestConfigFile, key: string, value: string): GuestConf
   return { ...file, properties: { ...file.properties, [key]: value } };
 }
 
-/** Others (a snapshot's lock key) may write the document meanwhile. */
+/**
+ * Maximum attempts to write the config. Other writers, such as a snapshot that sets the `lock` key, can cause
+ * conflicts.
+ */
 const writeAttempts = 10;
 
-/** Stores what holds in the guest now, and removes volumes that were to go with their disk. */
+/**
+ * Stores the state that is now in effect, then removes the volumes that were to be deleted with their disks.
+ */
 async function settle(
   services: GuestServices,
   vmid: number,

@@ -1,4 +1,7 @@
-/** Discs of a running guest's CD-ROM drives: inserted, exchanged, ejected. Works on every bus and needs no hotplug. */
+/**
+ * Inserts, changes and ejects the discs in a running VM's CD-ROM drives. This works on every bus and does not
+ * require hotplug to be enabled.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Outcome, waits } from '../../core/config/hotplug-result.ts';
@@ -12,19 +15,19 @@ import type { QmpClient } from '../qmp/client.ts';
 import { driveNodeNames, releaseVolume } from './drive-nodes.ts';
 import type { LiveGuest } from './live-guest.ts';
 
-/** How long a guest that has locked the tray gets to open it when it is asked to (ms). */
+/** Time that a guest gets to open a locked tray after an eject request. */
 const trayPatience = 3_000;
 
-/** As query-block reports a drive. */
+/** An entry returned by `query-block`. */
 interface BlockDevice {
-  /** Id of its device, or the device's path. */
+  /** ID or QOM path of the drive's device. */
   readonly qdev?: string;
   readonly inserted?: { readonly 'node-name'?: string };
   readonly tray_open?: boolean;
   readonly locked: boolean;
 }
 
-/** A CD-ROM drive of a running guest. */
+/** A CD-ROM drive of a running VM. */
 export interface LiveCdrom {
   readonly qmp: QmpClient;
   readonly key: string;
@@ -32,8 +35,8 @@ export interface LiveCdrom {
 }
 
 /**
- * Puts the disc of `text` into the drive, or takes the present one out. The new disc is opened first: when that fails,
- * the guest has noticed nothing. When a later step fails, the old disc is put back.
+ * Inserts the disc specified by `text`, or ejects the current disc. The new image is opened first, so a
+ * failure to open it does not affect the guest. If a later step fails, the old disc is reinserted.
  */
 export async function changeMedium(live: LiveGuest, drive: ConfiguredDrive, text: string): Promise<Outcome> {
   const { qmp } = live;
@@ -60,7 +63,7 @@ export async function changeMedium(live: LiveGuest, drive: ConfiguredDrive, text
   return 'done';
 }
 
-/** Opens an image as a disc of the drive; gives the name of its node. */
+/** Opens an image as a disc for the drive and returns its node name. */
 export async function openDisc(
   qmp: QmpClient,
   drive: ConfiguredDrive,
@@ -72,9 +75,11 @@ export async function openDisc(
 }
 
 /**
- * The way every disc is changed: the tray opens, the old disc comes out, the one that `next` gives goes in, the tray
- * closes. `next` gets the node of the old disc, which nothing uses then. When it fails, the old disc is put back as far
- * as it is still there. Gives the node of the old disc. Rejects with 'state' when the guest has no such drive.
+ * Opens the tray, removes the old disc, inserts the node that `next` returns and closes the tray. `next`
+ * receives the old disc's node, which is unused at that point. If `next` fails, the old disc is reinserted if
+ * its node still exists.
+ *
+ * Returns the old disc's node. Rejects with 'state' if the VM has no such drive.
  */
 export async function exchangeDisc(
   cdrom: LiveCdrom,
@@ -112,7 +117,10 @@ async function blockDevice(qmp: QmpClient, key: string): Promise<BlockDevice | u
   return devices.find(({ qdev }) => keyOfDevice(qdev) === key);
 }
 
-/** A guest that uses the disc has locked the tray: it is asked first, then its tray is opened all the same. */
+/**
+ * Opens the tray. A guest that is using the disc locks the tray, so this requests an eject first and forces
+ * the tray open only if the guest does not comply.
+ */
 async function openTray({ qmp, key, log }: LiveCdrom): Promise<void> {
   const opened = qmp
     .waitForEvent('DEVICE_TRAY_MOVED', {
@@ -128,7 +136,7 @@ async function openTray({ qmp, key, log }: LiveCdrom): Promise<void> {
   await qmp.execute('blockdev-open-tray', { id: key, force: true });
 }
 
-/** Names that no disc of this drive has: `drive-ide2`, then `drive-ide2-2`, … */
+/** Returns unused node names for a new disc, trying `drive-ide2`, then `drive-ide2-2` and so on. */
 async function freshDiscNames(qmp: QmpClient, key: string): Promise<{ format: string; file: string }> {
   const taken = new Set(await driveNodeNames(qmp, key));
   for (let number = 1; ; number++) {

@@ -1,4 +1,4 @@
-/** CPUs of a running guest: plugged in and taken away one by one; and how much of the node's CPUs it may use. */
+/** Hotplugs the vCPUs of a running VM one at a time and updates its CPU limits. */
 import { msg } from '@ryokan/api/text.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
 import { failed, type Outcome, waits } from '../../core/config/hotplug-result.ts';
@@ -7,16 +7,19 @@ import type { LiveChange, LiveGuest } from './live-guest.ts';
 import { LivePlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
-/** As query-hotpluggable-cpus reports a place for a CPU. */
+/** A CPU slot returned by `query-hotpluggable-cpus`. */
 interface CpuSlot {
-  /** Kind of CPU that fits: the model that the guest was started with, whatever its configuration says by now. */
+  /**
+   * CPU device type for this slot. It matches the model that the VM was started with, even if the config has
+   * changed since.
+   */
   readonly type: string;
   readonly props: { readonly 'socket-id'?: number; readonly 'core-id'?: number };
-  /** Present when a CPU sits there. */
+  /** Set if the slot is occupied. */
   readonly 'qom-path'?: string;
 }
 
-/** The key `vcpus`: how many of the CPUs are there. */
+/** Applies a change to `vcpus`, the number of plugged CPUs. */
 export async function changeCpuCount(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
   if (!live.features.has('cpu'))
     return waits(msg('qemu.hotplugNoCpu')`the option 'hotplug' of this guest does not include 'cpu'`);
@@ -55,7 +58,7 @@ async function plugCpu(live: LiveGuest, type: string, number: number, cores: num
   await plan.carryOut(live.qmp, (line) => live.context.log(line));
 }
 
-/** Numbers (from 1) of the CPUs that sit in the guest. */
+/** Returns the 1-based numbers of the plugged CPUs. */
 function presentCpus(slots: readonly CpuSlot[], cores: number): Set<number> {
   const numbers = slots.flatMap((slot) => {
     if (slot['qom-path'] === undefined) return [];
@@ -65,7 +68,7 @@ function presentCpus(slots: readonly CpuSlot[], cores: number): Set<number> {
   return new Set(numbers);
 }
 
-/** Keys that QEMU does not know: they hold for its process. */
+/** Applies CPU limits. They are enforced on the QEMU process and are not QEMU options. */
 export function changeCpuLimits(live: LiveGuest, { key, after }: LiveChange): Outcome {
   const { config } = live.describe({ key, value: after });
   const { controlGroup } = live.services.settings;

@@ -1,11 +1,14 @@
-/** Block nodes that stay in QEMU when a drive's device has gone. */
+/** Cleans up the block nodes that remain in QEMU after a drive's device is removed. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { dropGroups } from '../command-line/throttle-group.ts';
 import { removeDriveNodes } from '../qmp/block-graph.ts';
 import { type QmpClient, QmpError } from '../qmp/client.ts';
 
-/** All nodes of a drive, those of later images and discs too: `drive-scsi0`, `format-scsi0-2`. */
+/**
+ * Returns the names of all nodes of a drive, including those of images and discs added later, such as
+ * `drive-scsi0` and `format-scsi0-2`.
+ */
 export async function driveNodeNames(qmp: QmpClient, key: string): Promise<string[]> {
   const nodes = await qmp.execute<{ 'node-name': string }[]>('query-named-block-nodes', { flat: true });
   const own = new RegExp(`^(?:drive|format|file)-${key}(?:-\\d+)?$`);
@@ -13,13 +16,14 @@ export async function driveNodeNames(qmp: QmpClient, key: string): Promise<strin
 }
 
 /**
- * Removes the nodes of a drive whose device has gone, and the group of its limits: its volume is free then. Rejects with
- * 'state' when something still uses it (a block job). No error when there is nothing.
+ * Releases the volume of an unplugged drive by removing its block nodes and throttle groups. Does nothing if
+ * they are already gone. Rejects with 'state' if the volume is still in use, for example by a block job.
  */
 export async function releaseVolume(qmp: QmpClient, key: string): Promise<void> {
   await ignoringRefusal(removeDriveNodes(qmp, key));
   let names = await driveNodeNames(qmp, key);
-  // A node cannot go before those that rest on it, and takes those along that were made with it.
+  // Repeat until nothing changes. A node cannot be deleted before its parents, and deleting a node also
+  // removes the children that were created with it.
   for (let progress = true; progress && names.length > 0; ) {
     const before = names.length;
     for (const name of names) await ignoringRefusal(qmp.execute('blockdev-del', { 'node-name': name }));
@@ -40,7 +44,10 @@ export async function releaseVolume(qmp: QmpClient, key: string): Promise<void> 
   await dropGroups(qmp, key);
 }
 
-/** What is in use, was made with another node, or went with one: what is still there is looked at afterwards. */
+/**
+ * Ignores QMP errors, which occur if a node is in use, is owned by its parent or is already gone. The caller
+ * checks afterward which nodes remain.
+ */
 async function ignoringRefusal(work: Promise<unknown>): Promise<void> {
   try {
     await work;

@@ -1,4 +1,4 @@
-/** Disks and CD-ROM drives of a running guest: plugged in, taken away, changed in place. */
+/** Hotplugs, unplugs and updates the disks and CD-ROM drives of a running VM. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
@@ -19,9 +19,12 @@ import type { LiveChange, LiveGuest } from './live-guest.ts';
 import { LivePlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
-/** What a drive's options are to a running guest besides its limits: nothing. They are for backups, replication and people. */
+/**
+ * Drive options that have no effect on a running VM. They are used by backup and replication or are
+ * informational.
+ */
 const inert: ReadonlySet<string> = new Set(['backup', 'replicate', 'shared', 'size']);
-/** What options mean that a drive does not have, see guests/qemu/command-line/devices/block.ts. */
+/** Default values of unset drive options. See guests/qemu/command-line/devices/block.ts. */
 const whenAbsent = { detect_zeroes: true, discard: 'ignore' };
 const limit = /^(?:m?bps|iops)(?:_|$)/;
 
@@ -48,7 +51,7 @@ export async function changeDrive(live: LiveGuest, change: LiveChange): Promise<
   return 'done';
 }
 
-/** Names of the options by which two values of a drive differ and which are something to a running guest. */
+/** Returns the names of the options that differ between two drive values and affect a running VM. */
 function differingOptions(key: string, before: string, after: string): string[] {
   const fields = fieldsOf(key);
   if (!fields) return [];
@@ -76,7 +79,7 @@ function describedDrive(
   return { guest, drive };
 }
 
-/** Why a drive cannot come or go while the guest runs; undefined when it can. */
+/** Returns the reason why a drive cannot be hotplugged or unplugged, or undefined if it can. */
 function notPluggable(live: LiveGuest, { guest, drive }: DescribedDrive): AnyText | undefined {
   if (!live.features.has('disk'))
     return msg('qemu.hotplugNoDisk')`the option 'hotplug' of this guest does not include 'disk'`;
@@ -99,7 +102,7 @@ async function plugDrive(live: LiveGuest, key: string, text: string): Promise<Ou
   const reason = notPluggable(live, describedDrive(live, key, text));
   if (reason !== undefined) return waits(reason);
   const present = await deviceIds(qmp);
-  // What is left where an earlier plug or unplug broke off in between: the configuration knows of no drive there.
+  // Clean up leftovers from an interrupted plug or unplug. According to the config, this key has no drive.
   if (present.delete(key)) await releaseDevice(qmp, key);
   await releaseVolume(qmp, key);
   const volume = await resolveVolume(live.services, key, text);
@@ -129,8 +132,8 @@ async function unplugDrive(live: LiveGuest, key: string, text: string): Promise<
 }
 
 /**
- * Takes a drive from the guest, and then all that stood behind it. An emptied controller that the guest keeps for now
- * is no reason to keep the drive: the guest may let go of it later, and it ends with the guest.
+ * Unplugs a drive and removes its backend objects. It is not an error if the guest holds on to the empty
+ * controller, because the guest may release it later and it disappears when the VM stops.
  */
 async function takeAway(live: LiveGuest, described: DescribedDrive): Promise<void> {
   const { key } = described.drive;
@@ -150,8 +153,9 @@ async function takeAway(live: LiveGuest, described: DescribedDrive): Promise<voi
 }
 
 /**
- * The controller of one disk (virtio-scsi-single) goes with it. It is not used again for the next disk there: the guest
- * may let go of it at any time after it was asked to, and of the disk on it as well.
+ * Removes a disk's dedicated controller (virtio-scsi-single). The controller is never reused for a new disk.
+ * Once an unplug has been requested, the guest may release it at any time, along with any disk attached to
+ * it.
  */
 async function removeController(
   live: LiveGuest,
@@ -170,7 +174,7 @@ async function removeObject(qmp: QmpClient, id: string): Promise<void> {
   if (objects.some((object) => object.name === id)) await qmp.execute('object-del', { id });
 }
 
-/** Another volume under the same key: the guest sees one disk go and another one come. */
+/** Replaces the volume of a drive. The guest sees the old disk unplugged and a new one plugged in. */
 async function replaceDrive(live: LiveGuest, { key, before, after }: Required<LiveChange>): Promise<Outcome> {
   const [old, wanted] = [before ?? '', after ?? ''];
   const reason = notPluggable(live, describedDrive(live, key, wanted));
@@ -183,7 +187,7 @@ async function replaceDrive(live: LiveGuest, { key, before, after }: Required<Li
   );
 }
 
-/** Takes away a drive that the configuration does not name: what the undo of a plug does. */
+/** Removes a drive that is not in the config. Used to undo a hotplug. */
 export async function dropDrive(live: LiveGuest, key: string, text: string): Promise<void> {
   await takeAway(live, describedDrive(live, key, text));
 }

@@ -1,4 +1,4 @@
-/** A guest that lets go of a device later than anybody waited: the change that had asked for it is completed then. */
+/** Completes a pending change when the guest releases a device after the unplug request has timed out. */
 
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
@@ -7,10 +7,13 @@ import { readGuest } from '../../core/guest-store.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { applyToRunning } from './apply.ts';
 
-/** How long a task that works on the guest is waited for (ms). */
+/** Timeout for acquiring the guest lock while another task holds it. */
 const patience = 60_000;
 
-/** `device`: the id that QEMU's DEVICE_DELETED names. Never rejects; what fails waits for the next start, as before. */
+/**
+ * Handles a DEVICE_DELETED event for the device ID `device`. Never rejects. On failure, the change stays
+ * pending until the next start.
+ */
 export async function followRelease(services: GuestServices, vmid: number, device: string): Promise<void> {
   const key = keyOfReleased(device);
   if (key === undefined) return;
@@ -27,7 +30,8 @@ export async function followRelease(services: GuestServices, vmid: number, devic
     signal: new AbortController().signal,
   };
   try {
-    // Most releases come in time: the change that waits for this one has the lock, and has nothing left to do behind it.
+    // Usually the guest releases the device in time. The original change then still holds the lock, and
+    // nothing is pending once this call acquires it.
     await locks.with(
       `qemu-${vmid}`,
       async () => {
@@ -43,12 +47,12 @@ export async function followRelease(services: GuestServices, vmid: number, devic
   }
 }
 
-/** The key of the configuration whose change waits for a device. */
+/** Returns the config key whose pending change may be waiting for the device to be released. */
 export function keyOfReleased(device: string): string | undefined {
   if (/^(?:net|usb|ide|sata|scsi|virtio)\d+$/.test(device)) return device;
   if (/^cpu\d+$/.test(device)) return 'vcpus';
   if (/^dimm\d+$/.test(device)) return 'memory';
-  // The controller of one disk.
+  // The dedicated controller of a single disk.
   const index = /^virtioscsi(\d+)$/.exec(device)?.[1];
   return index === undefined ? undefined : `scsi${index}`;
 }

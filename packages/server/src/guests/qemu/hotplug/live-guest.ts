@@ -1,4 +1,4 @@
-/** A running guest whose configuration changes: what it runs with, and the connection by which it is changed. */
+/** Context for changing the config of a running VM. It provides the active config and the QMP connection. */
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { type Guest, guestContext } from '../command-line/context.ts';
@@ -10,12 +10,12 @@ import { type HotplugFeature, hotplugFeatures } from '../hotplug-features.ts';
 import { nodeFacts } from '../lifecycle/start-host.ts';
 import type { QmpClient } from '../qmp/client.ts';
 
-/** One key of the configuration that is to change. */
+/** A change to a single config key. */
 export interface LiveChange {
   readonly key: string;
-  /** What the guest runs with; undefined: without this key. */
+  /** The value that the VM is running with, or undefined if the key is unset. */
   readonly before: string | undefined;
-  /** What it shall run with; undefined: the key goes. */
+  /** The new value, or undefined to delete the key. */
   readonly after: string | undefined;
 }
 
@@ -24,12 +24,12 @@ export interface LiveGuest {
   readonly vmid: number;
   readonly qmp: QmpClient;
   readonly context: ChangeContext;
-  /** The configuration that it runs with: the document without what is pending. */
+  /** The active config, excluding pending changes. */
   readonly properties: ConfigProperties;
   readonly features: ReadonlySet<HotplugFeature>;
   /**
-   * The guest as its devices are described (see guests/qemu/command-line/context.ts), with one key changed and with what the node has made
-   * for it.
+   * Returns the command line context (see guests/qemu/command-line/context.ts) for the VM with one key
+   * changed. `resources` holds the host resources prepared for that change.
    */
   describe(change: { key: string; value: string | undefined }, made?: Partial<QemuHost>): Guest;
 }
@@ -43,7 +43,7 @@ export async function liveGuest(
 ): Promise<LiveGuest> {
   const facts = await nodeFacts({ services });
   const { enabled: kvm } = await qmp.execute<{ enabled: boolean }>('query-kvm');
-  // What it was started with, whatever the node would choose today.
+  // Use the accelerator that the VM was started with, even if the node would now choose another.
   const accelerator = kvm ? 'kvm' : 'tcg';
   const type = await qmp.execute<string>('qom-get', { path: '/machine', property: 'type' });
   const machine = runningMachineType(readQemuConfig(properties).config, type);

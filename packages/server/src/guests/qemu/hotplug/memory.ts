@@ -1,4 +1,4 @@
-/** Memory of a running guest: modules plugged in and taken away, and the target of its balloon. */
+/** Hotplugs the memory modules of a running VM and updates its balloon target. */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { failed, type Outcome, waits } from '../../core/config/hotplug-result.ts';
@@ -16,7 +16,7 @@ import { deviceIds, releaseDevice } from './release.ts';
 
 const mib = 1024 * 1024;
 
-/** Moving what is in a module elsewhere takes the guest its time (ms). */
+/** Timeout for unplugging a module. The guest needs time to move the module's pages elsewhere. */
 const moduleTimeout = 20_000;
 
 export async function changeMemory(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
@@ -34,7 +34,8 @@ export async function changeMemory(live: LiveGuest, { key, after }: LiveChange):
       await plugModule(live, guest, module);
       reached += module.size;
     }
-    // The last one first: what stays is then what a guest of this size starts with.
+    // Unplug in reverse order, so that the remaining modules always match those of a VM started with that
+    // size.
     for (const id of before.sort(byNumber).reverse()) {
       if (modules.some((module) => module.id === id)) continue;
       await unplugModule(live.qmp, id);
@@ -76,7 +77,7 @@ async function notPluggable(live: LiveGuest, guest: Guest): Promise<AnyText | un
 const sizes = (qmp: QmpClient) =>
   qmp.execute<{ 'base-memory': number; 'plugged-memory'?: number }>('query-memory-size-summary');
 
-/** MiB. */
+/** Returns the VM's current memory in MiB. */
 async function presentMemory(qmp: QmpClient): Promise<number> {
   const { 'base-memory': base, 'plugged-memory': plugged = 0 } = await sizes(qmp);
   return (base + plugged) / mib;
@@ -102,7 +103,10 @@ async function removeBacking(qmp: QmpClient, id: string): Promise<void> {
     await qmp.execute('object-del', { id: `mem-${id}` });
 }
 
-/** The key `balloon`: how much the guest keeps. Whether it has a balloon at all is decided at the start. */
+/**
+ * Applies a change to `balloon`, the amount of memory that the guest keeps. Adding or removing the balloon
+ * device requires a restart.
+ */
 export async function changeBalloon(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
   const guest = live.describe({ key, value: after });
   const present = (await deviceIds(live.qmp)).has('balloon0');

@@ -1,4 +1,7 @@
-/** Network devices of a running guest: plugged in, taken away, moved to another network behind its back. */
+/**
+ * Hotplugs and unplugs the network devices of a running VM, and moves them to other networks transparently to
+ * the guest.
+ */
 
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
@@ -14,9 +17,9 @@ import type { LiveChange, LiveGuest } from './live-guest.ts';
 import { LivePlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
-/** What the guest itself sees of its network device: another value is another network device. */
+/** Options that are visible to the guest. Changing one requires replacing the device. */
 const hardware = ['model', 'macaddr', 'queues', 'mtu', 'host-tunnel'] as const;
-/** What the node does with the network device's packets. */
+/** Options that only affect how the host forwards the device's packets. */
 const network = ['bridge', 'tag', 'trunks', 'rate'] as const;
 
 export async function changeNetDevice(live: LiveGuest, change: LiveChange): Promise<Outcome> {
@@ -24,7 +27,7 @@ export async function changeNetDevice(live: LiveGuest, change: LiveChange): Prom
   if (before === undefined) return after === undefined ? 'done' : plugNetDevice(live, key, after);
   if (after === undefined) return unplugNetDevice(live, key);
   const [old, wanted] = [netDeviceOf(before), netDeviceOf(after)];
-  // Without a word, the network device has the MTU of its bridge.
+  // If `mtu` is unset, the device uses the MTU of its bridge.
   const absent = live.describe({ key, value: after }).hardware === 1 ? {} : { mtu: 1 };
   const different = new Set(differingFields(qemuNetFields, old, wanted, absent));
   const differs = (fields: readonly (keyof QemuNet)[]) => fields.some((field) => different.has(field));
@@ -54,7 +57,7 @@ const tapGuest = ({ services, vmid }: LiveGuest): TapGuest => ({
   user: guestAccount(),
 });
 
-/** Plugs or unplugs the cable, as the guest sees it. */
+/** Sets the link state that the guest sees. */
 const setLink = (qmp: QmpClient, key: string, up: boolean) => qmp.execute('set_link', { name: key, up });
 
 function notPluggable(live: LiveGuest, key: string, text: string): AnyText | undefined {
@@ -69,8 +72,8 @@ async function plugNetDevice(live: LiveGuest, key: string, text: string): Promis
   const { qmp, vmid, context } = live;
   const reason = notPluggable(live, key, text);
   if (reason !== undefined) return waits(reason);
-  // What is left where an earlier plug or unplug broke off in between: the configuration knows of no network device
-  // there.
+  // Clean up leftovers from an interrupted plug or unplug. According to the config, this key has no network
+  // device.
   await dropNetDevice(live, key);
   context.undo('guest.unplug', { vmid, key });
   await orBack(
@@ -95,14 +98,16 @@ async function unplugNetDevice(live: LiveGuest, key: string): Promise<Outcome> {
   return 'done';
 }
 
-/** Takes a network device from the guest, then its backend and its tap. No error when there is none. */
+/**
+ * Unplugs a network device and removes its backend and tap device. Does nothing if the device does not exist.
+ */
 export async function dropNetDevice(live: LiveGuest, key: string): Promise<void> {
   await releaseDevice(live.qmp, key);
   await removeBackend(live, key);
 }
 
 async function removeBackend(live: LiveGuest, key: string): Promise<void> {
-  // QEMU tells of network backends in text only.
+  // QEMU lists network backends only through the human monitor.
   const text = await live.qmp.execute<string>('human-monitor-command', { 'command-line': 'info network' });
   const present = text.split(/\r?\n/).some((line) => line.replace(/^[\s\\]+/, '').startsWith(`${key}: `));
   if (present) await live.qmp.execute('netdev_del', { id: key });
@@ -110,7 +115,10 @@ async function removeBackend(live: LiveGuest, key: string): Promise<void> {
   await protectNetDevice(live, key, undefined);
 }
 
-/** Another model or address: the guest sees one network device go and another one come. */
+/**
+ * Replaces a network device, for example to change its model or MAC address. The guest sees the old device
+ * unplugged and a new one plugged in.
+ */
 async function replaceNetDevice(
   live: LiveGuest,
   key: string,

@@ -1,4 +1,4 @@
-/** Options of which the running guest notices a part only. */
+/** Hotplugs options that only partly affect the running VM. */
 
 import { agentFields, type QemuAgent } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -6,7 +6,10 @@ import { type Outcome, waits } from '../../core/config/hotplug-result.ts';
 import { optionOf } from '../config.ts';
 import type { LiveChange, LiveGuest } from './live-guest.ts';
 
-/** Its channel is a device of the start; whether file systems are frozen for backups is not. */
+/**
+ * Applies a change to `agent`. Changing the channel requires a restart, but other settings, such as freezing
+ * file systems for backups, apply immediately.
+ */
 export function changeAgent(live: LiveGuest, { key, before, after }: LiveChange): Outcome {
   const channel = (value: string | undefined) => {
     const agent: Partial<QemuAgent> =

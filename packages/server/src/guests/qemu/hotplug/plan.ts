@@ -1,4 +1,7 @@
-/** The parts of a device as QMP commands, each with its reverse: all of them are carried out, or none stays. */
+/**
+ * Hotplugs a device as a sequence of QMP commands, each paired with a rollback. Either all commands succeed
+ * or all are rolled back.
+ */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -9,14 +12,19 @@ import { releaseDevice } from './release.ts';
 
 interface PlanStep {
   readonly command: QmpCommand;
-  /** Takes the step back. */
+  /** Rolls back the step. */
   readonly back: (qmp: QmpClient) => Promise<unknown>;
 }
 
-/** How long a device that is taken back at once may need: the guest has hardly seen it (ms). */
+/**
+ * Timeout for unplugging a device during rollback. It is short because the guest has barely started to use
+ * the device.
+ */
 const takeBackTimeout = 3_000;
 
-/** Collects what a description of a device asks for, to be carried out in a guest that runs. */
+/**
+ * Collects the devices and objects that a device builder emits, so that they can be added to a running VM.
+ */
 export class LivePlan implements DeviceSink {
   private readonly steps: PlanStep[] = [];
 
@@ -44,8 +52,8 @@ export class LivePlan implements DeviceSink {
   }
 
   /**
-   * Carries the steps out in their order. When one fails, those before it are taken back, newest first, and its error is
-   * thrown; what could not be taken back goes to `log`.
+   * Runs the steps in order. If one fails, rolls back the earlier steps in reverse order and rethrows its
+   * error. Rollback failures are passed to `log`.
    */
   async carryOut(qmp: QmpClient, log: (line: AnyText) => void): Promise<void> {
     const done: PlanStep[] = [];
@@ -65,7 +73,7 @@ export class LivePlan implements DeviceSink {
   }
 }
 
-/** Opening an image on a slow storage takes its time (ms). */
+/** Timeout for each step. Opening an image on slow storage can take a while. */
 const stepTimeout = 30_000;
 
 async function takeBack(qmp: QmpClient, done: PlanStep[], log: (line: AnyText) => void): Promise<void> {
@@ -82,8 +90,8 @@ async function takeBack(qmp: QmpClient, done: PlanStep[], log: (line: AnyText) =
 }
 
 /**
- * On the command line everything is text; device_add of QEMU 9.2 and newer wants each property in its own type
- * (older ones take both).
+ * Converts property values to their QOM types. The command line takes everything as strings, but since QEMU
+ * 9.2 `device_add` requires the exact type. Older versions accept both.
  */
 function typedProperties(properties: Record<string, OptionValue>): Record<string, JsonValue | undefined> {
   return Object.fromEntries(Object.entries(properties).map(([name, value]) => [name, typed(name, value)]));
@@ -96,9 +104,9 @@ function typed(name: string, value: OptionValue): JsonValue | undefined {
   if (value === undefined) return undefined;
   if (numbers.has(name)) return Number(value);
   if (texts.has(name)) return String(value);
-  // 64 bits: more than a JavaScript number holds.
+  // A 64-bit value does not fit into a JavaScript number.
   if (name === 'wwn') return BigInt(value);
-  // On, off and auto, not a boolean.
+  // This property is an on/off/auto enum rather than a boolean.
   if (name === 'write-cache') return value ? 'on' : 'off';
   return value;
 }

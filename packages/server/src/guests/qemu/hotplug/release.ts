@@ -1,22 +1,28 @@
-/** Which devices a running guest has, and taking one away: the guest has a say in that. */
+/** Lists the devices of a running VM and unplugs them, which requires the guest's cooperation. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type QmpClient, QmpError, type QmpEvent } from '../qmp/client.ts';
 
-/** How long a guest gets to let go of a device (ms). */
+/** Timeout for the guest to release a device. */
 export const releaseTimeout = 10_000;
-/** A guest that does not run lets go of nothing; QEMU itself takes some devices without asking it (ms). */
+/**
+ * Shorter timeout for a paused VM. A paused guest cannot release anything, but QEMU removes some devices
+ * without involving the guest.
+ */
 const haltedTimeout = 500;
 
-/** Ids of the devices that came with an id: those of the command line and those plugged in since. */
+/**
+ * Returns the IDs of all devices that have one, whether they came from the command line or were hotplugged.
+ */
 export async function deviceIds(qmp: QmpClient): Promise<Set<string>> {
   const devices = await qmp.execute<{ name: string }[]>('qom-list', { path: '/machine/peripheral' });
   return new Set(devices.map((device) => device.name).filter((name) => name !== 'type'));
 }
 
 /**
- * Takes a device away and waits until the guest has let go of it. No error when there is none of that id. Rejects with
- * RyokanError 'state' when the guest refuses or says nothing in time; when it lets go later, follow-up.ts goes on.
+ * Unplugs a device and waits until the guest has released it. Does nothing if the device does not exist.
+ * Rejects with 'state' if the guest refuses or does not respond in time. follow-up.ts handles a release that
+ * arrives later.
  */
 export async function releaseDevice(qmp: QmpClient, id: string, timeout = releaseTimeout): Promise<void> {
   const { running } = await qmp.execute<{ running: boolean }>('query-status');
@@ -26,7 +32,7 @@ export async function releaseDevice(qmp: QmpClient, id: string, timeout = releas
   } catch (error) {
     if (!(error instanceof QmpError)) throw error;
     if (error.qmpClass === 'DeviceNotFound') return;
-    // Asked for before, and the guest has not answered yet: it may now.
+    // An earlier unplug request is still outstanding, so keep waiting for the guest.
     if (!/in the process of unplug/.test(error.message)) throw error;
   }
   const outcome = await answer;
@@ -44,7 +50,10 @@ export async function releaseDevice(qmp: QmpClient, id: string, timeout = releas
   });
 }
 
-/** MEM_UNPLUG_ERROR is what QEMU before 6.2 said, and newer ones say too. */
+/**
+ * Events that signal a refused unplug. QEMU before 6.2 emits only MEM_UNPLUG_ERROR, and later versions still
+ * emit it.
+ */
 const refusals: ReadonlySet<string> = new Set(['DEVICE_UNPLUG_GUEST_ERROR', 'MEM_UNPLUG_ERROR']);
 
 function awaitRelease(qmp: QmpClient, id: string, timeout: number): Promise<'gone' | 'refused' | 'silent'> {
@@ -55,7 +64,7 @@ function awaitRelease(qmp: QmpClient, id: string, timeout: number): Promise<'gon
       if (event.event === 'DEVICE_DELETED') end('gone');
       else if (refusals.has(event.event)) end('refused');
     });
-    // QEMU ended, and the device with it.
+    // If QEMU exits, the device is gone too.
     void qmp.closed.then(() => end('gone'));
     function end(outcome: 'gone' | 'refused' | 'silent'): void {
       clearTimeout(timer);

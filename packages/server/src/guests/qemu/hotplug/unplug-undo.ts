@@ -1,4 +1,7 @@
-/** The undo `guest.unplug`: a device that was plugged in, and whose key never came into the document. */
+/**
+ * Implements the `guest.unplug` undo step, which removes a device that was hotplugged but never stored in the
+ * config.
+ */
 
 import { qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
@@ -12,8 +15,8 @@ import { dropNetDevice } from './network.ts';
 import { releaseDevice } from './release.ts';
 
 /**
- * Takes the device of `key` out of the running guest, unless its configuration has that key now. Safe to repeat. The
- * change stays pending, as if it had not been tried.
+ * Unplugs the device for `key` from the running VM unless the key is now in the config. The change stays
+ * pending as if it had not been attempted. Idempotent.
  */
 export async function undoPlug(services: GuestServices, vmid: number, key: string): Promise<void> {
   const { store, settings, paths, locks, log } = services;

@@ -1,4 +1,6 @@
-/** USB devices of a running guest. A USB port can be unplugged without asking the guest. */
+/**
+ * Hotplugs the USB devices of a running VM. Unplugging a USB device does not need the guest's cooperation.
+ */
 
 import type { QemuConfigKey } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -58,7 +60,7 @@ async function plug(live: LiveGuest, key: string, value: string): Promise<void> 
   await plan.carryOut(live.qmp, (line) => live.context.log(line));
 }
 
-/** The pointer: absolute (the tablet) or relative. */
+/** Adds or removes the tablet, which switches the pointer between absolute and relative mode. */
 export async function changeTablet(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
   const guest = live.describe({ key, value: after });
   const present = (await deviceIds(live.qmp)).has('tablet');

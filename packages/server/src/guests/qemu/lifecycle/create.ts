@@ -1,4 +1,4 @@
-/** Creating a QEMU guest: defaults, volumes, the stored configuration. */
+/** Creates a VM by applying defaults, allocating volumes and storing the config. */
 import { randomUUID } from 'node:crypto';
 import { formatPropertyString, parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import {
@@ -22,7 +22,7 @@ import { demandDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, parseDrive } from '../drive-value.ts';
 import { hashGuestPassword } from '../guest-password.ts';
 
-/** Fills a claimed VMID with its configuration. Everything made on the way is registered for undo. */
+/** Creates the VM under an already reserved VMID. Registers an undo step for everything it creates. */
 export async function createGuest(
   services: GuestServices,
   vmid: number,
@@ -48,7 +48,7 @@ export async function createGuest(
   await writeGuest(services.store, claimed, newConfigFile(values), 'create');
 }
 
-/** Says in a rehearsal what createGuest would write and do, without the values that it makes up. */
+/** Dry-run counterpart of `createVm`. Reports the planned writes and actions, omitting generated values. */
 export async function planGuest(services: GuestServices, vmid: number, change: ConfigChange): Promise<void> {
   demandDistinctVolumes(change.set);
   planVolumes(change.set);
@@ -69,25 +69,31 @@ function defaults(given: ConfigProperties, qemuVersion: string): ConfigPropertie
   return values;
 }
 
-/** A network device with a MAC address, written as the caller did: a new one where there is none. */
+/**
+ * Returns the network device value with a MAC address. A new address is generated only if the caller did not
+ * specify one.
+ */
 export function withMac(text: string, store: ConfigStore): string {
   const netDevice = parsePropertyString(qemuNetFields, text);
   return formatNet({ ...netDevice, macaddr: netDevice.macaddr ?? freshMac(store) });
 }
 
-/** The same network device for another guest. */
+/** Returns the network device value with a new MAC address, for use in another VM. */
 export function withNewMac(text: string, store: ConfigStore): string {
   return formatNet({ ...parsePropertyString(qemuNetFields, text), macaddr: freshMac(store) });
 }
 
-/** `virtio=MAC,bridge=…`: the form that every client reads. */
+/** Formats a network device as `virtio=MAC,bridge=…`, the form that all clients understand. */
 function formatNet(netDevice: ReturnType<typeof parsePropertyString<typeof qemuNetFields>>): string {
   const { model, macaddr, ...rest } = netDevice;
   const options = formatPropertyString(qemuNetFields, rest as never);
   return options ? `${model}=${macaddr},${options}` : `${model}=${macaddr}`;
 }
 
-/** First disk, first CD-ROM, first network device. */
+/**
+ * Returns the default boot order, which is the first disk, then the first CD-ROM drive, then the first
+ * network device.
+ */
 function defaultBoot(values: ConfigProperties): string {
   const drives = qemuDriveKeys.filter((key) => values[key] !== undefined);
   const cdrom = (key: string) => isCdrom(parseDrive(key, values[key] ?? ''));

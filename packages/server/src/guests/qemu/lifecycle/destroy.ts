@@ -1,4 +1,4 @@
-/** Removing a QEMU guest with its volumes. */
+/** Destroys a VM and its volumes. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -20,7 +20,7 @@ export interface DestroyOptions {
   readonly skiplock: boolean;
 }
 
-/** What forbids the removal, said before a task starts. */
+/** Throws if the VM cannot be destroyed. Runs before the task is created. */
 export function demandRemovable(services: GuestServices, vmid: number, skiplock: boolean): void {
   const { file } = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
   if (file.properties.protection === '1') {
@@ -61,7 +61,7 @@ export async function destroyGuest(
   });
 }
 
-/** Says in a rehearsal what destroyGuest would remove. */
+/** Dry-run counterpart of `destroyVm`. Reports what would be removed. */
 export async function planDestroy(
   services: GuestServices,
   vmid: number,

@@ -1,12 +1,15 @@
-/** Work for which a guest has to stand still for a moment. */
+/** Pauses a VM temporarily for the duration of an operation. */
 import type { QmpClient } from '../qmp/client.ts';
 
-/** QEMU writes out what it holds before it stops: a slow storage takes its time (ms). */
+/**
+ * QMP timeout in ms for `stop`. QEMU flushes pending writes first, which can take a long time on slow
+ * storage.
+ */
 const patience = { timeout: 600_000 };
 
 /**
- * Runs `work` while the guest is paused; a guest that was not running stays as it is. `prepare` runs before the pause, to
- * register the undo of it.
+ * Runs `work` while the VM is paused, then resumes it. A VM that was not in the running state is left as it
+ * is. `prepare` is called before the pause so that the caller can register an undo step.
  */
 export async function whilePaused(
   qmp: QmpClient,

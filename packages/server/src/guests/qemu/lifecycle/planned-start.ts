@@ -1,6 +1,7 @@
 /**
- * What the next start of a guest would run, for people who look for the reason of something: nothing is made on the
- * node for it. What only a start finds out, such as a passed-through device that is gone, stands there as configured.
+ * Computes the command line of a VM's next start for troubleshooting, without creating anything on the node.
+ * Problems that only a real start would detect, such as a missing passthrough device, are not reported, and
+ * the configured value is shown instead.
  */
 import { existsSync } from 'node:fs';
 import {
@@ -39,8 +40,8 @@ import { savedHardware } from '../saved-state/load.ts';
 import { nodeFacts, resolveVolume } from './start-host.ts';
 
 /**
- * The program and its arguments, but without `-S`: a start does something more before the guest runs. `snapshot`: as if
- * the guest were that of this snapshot.
+ * Returns the program and its arguments. Omits `-S`, which a real start uses to finish its setup before the
+ * guest runs. If `snapshot` is given, uses that snapshot's config.
  */
 export async function startCommand(
   services: GuestServices,
@@ -61,7 +62,7 @@ async function plannedHost(services: GuestServices, vmid: number, config: QemuCo
     ...facts,
     ...customCpuOf({ services, config }),
     vmid,
-    // More memory than the node has keeps a guest from starting, not from being looked at.
+    // A VM with more memory than the node cannot start, but its command line should still be shown.
     memoryTotal: Math.max(facts.memoryTotal, guestMemory(config) * 1024 ** 2),
     temporaryEfiVars: paths.efiVars,
     tpmSocket: paths.tpm,
@@ -92,7 +93,7 @@ async function volumeOf(
   try {
     return namesVolume(drive) ? await resolveVolume(services, key, text) : describeHostDrive(drive);
   } catch {
-    // It is not there (yet): its name stands in place of its path.
+    // The volume may not exist yet, so show its name in place of its path.
     const ending = /\.(qcow2|vmdk|luks)$/.exec(drive.file)?.[1];
     const format = (['qcow2', 'vmdk', 'luks'] as const).find((one) => one === ending) ?? 'raw';
     const driver = drive.file.startsWith('/dev/') ? 'host_device' : 'file';

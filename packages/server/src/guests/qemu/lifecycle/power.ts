@@ -1,4 +1,4 @@
-/** Ending, pausing and resetting a running QEMU guest. */
+/** Stops, pauses, resumes and resets a running VM. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -18,7 +18,10 @@ import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { guestProcess, isRunning, signalProcess, waitForExit } from './process.ts';
 
-/** How long QEMU may take to end after it was told to: by a command, or by a signal because it does not answer (ms). */
+/**
+ * Time that QEMU gets to exit after the `quit` command, and after the SIGTERM that is sent if it does not
+ * respond.
+ */
 const quitTimeout = 10_000;
 const signalTimeout = 5_000;
 
@@ -30,8 +33,8 @@ export function demandRunning(services: GuestServices, vmid: number): ProcessId 
 }
 
 /**
- * Runs `work` with a QMP connection to the guest. Rejects with 'unavailable' when its QEMU does not answer, and with what
- * to do then.
+ * Runs `work` with a QMP connection to the VM. Rejects with an actionable 'unavailable' error if QEMU does
+ * not respond.
  */
 export async function withQmp<T>(
   services: GuestServices,
@@ -49,7 +52,7 @@ export async function withQmp<T>(
   }
 }
 
-/** Runs `work` with QEMU's connection, or with none when the guest does not run. */
+/** Runs `work` with a QMP connection, or with undefined if the VM is not running. */
 export function withQmpIfRunning<T>(
   services: GuestServices,
   vmid: number,
@@ -58,7 +61,7 @@ export function withQmpIfRunning<T>(
   return isRunning(services.paths, vmid) ? withQmp(services, vmid, work) : work(undefined);
 }
 
-/** Ends QEMU at once. No error when it is not running. */
+/** Stops the VM immediately. Does nothing if it is not running. */
 export async function stopGuest(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   await guestLock(services, vmid, task, async () => {
     const process = guestProcess(services.paths, vmid);
@@ -71,7 +74,10 @@ export async function stopGuest(services: GuestServices, vmid: number, task: Tas
   });
 }
 
-/** Ends a QEMU: by command, by signal when it does not answer, by force when that does not help. */
+/**
+ * Terminates QEMU with the `quit` command. Sends SIGTERM if QEMU does not respond, and SIGKILL if it still
+ * does not exit.
+ */
 export async function endProcess(
   services: GuestServices,
   vmid: number,
@@ -93,7 +99,7 @@ export async function endProcess(
   await guestEnded(services, qemuKind, vmid, task);
 }
 
-/** Tells QEMU to end; how long it may take for that (ms). */
+/** Asks QEMU to exit and returns how long to wait for the exit, in ms. */
 async function askToQuit(
   services: GuestServices,
   vmid: number,
@@ -104,7 +110,7 @@ async function askToQuit(
     await withQmp(services, vmid, (qmp) => qmp.execute('quit', {}, { timeout: signalTimeout }));
     return quitTimeout;
   } catch (error) {
-    // QEMU closes the connection as it ends; that may come before its answer.
+    // QEMU closes the connection when it exits, which may happen before it sends the response.
     if (!isAlive(target.pid, target.startTime)) return quitTimeout;
     task.log(textOf(error));
     signalProcess(target, 'SIGTERM');
@@ -112,7 +118,7 @@ async function askToQuit(
   }
 }
 
-/** Does the configuration, or what can be read of it, say that the guest has an agent? */
+/** Returns true if the guest agent is enabled in the config. Tolerates a damaged config. */
 export function hasAgent(services: GuestServices, vmid: number): boolean {
   const guest = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
   const { config } = readQemuConfig(guest.file.properties);
@@ -138,13 +144,13 @@ export async function resumeGuest(services: GuestServices, vmid: number, task: T
     demandRunning(services, vmid);
     await withQmp(services, vmid, async (qmp) => {
       const state = await qmp.execute<{ status: string }>('query-status');
-      // After an ACPI suspend it must be woken, not continued.
+      // After an ACPI suspend, the VM needs `system_wakeup` instead of `cont`.
       await qmp.execute(state.status === 'suspended' ? 'system_wakeup' : 'cont');
     });
   });
 }
 
-/** One task at a time works on a guest. */
+/** Runs `work` with the guest lock held, so that only one task operates on a VM at a time. */
 export function guestLock<T>(
   services: GuestServices,
   vmid: number,
@@ -154,7 +160,7 @@ export function guestLock<T>(
   return lockGuest(services, 'qemu', vmid, task, work);
 }
 
-/** The configuration's lock key, checked before an action starts that a damaged configuration must not hinder. */
+/** Throws if the config's `lock` key is set. Tolerates a damaged config, which must not block the action. */
 export function demandFree(services: GuestServices, vmid: number, skiplock = false): void {
   const guest = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
   if (!skiplock) demandUnlocked(guest.file.properties);

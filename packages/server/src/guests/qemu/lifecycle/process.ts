@@ -1,4 +1,4 @@
-/** The QEMU process of a guest: is it there, how it ends, and what it leaves behind. */
+/** Finds the QEMU process of a VM and cleans up after it exits. */
 import { readdirSync, renameSync, statSync } from 'node:fs';
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { removeFiles } from '../../../host/files.ts';
@@ -20,7 +20,7 @@ import { qemuRunPaths } from '../run-paths.ts';
 
 export { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
 
-/** The living QEMU process of a guest on this node. */
+/** Returns the VM's QEMU process on this node, or undefined if it is not running. */
 export function guestProcess(paths: DataPaths, vmid: number): ProcessId | undefined {
   return readPidFile(qemuRunPaths(paths, vmid).pid);
 }
@@ -29,12 +29,12 @@ export function isRunning(paths: DataPaths, vmid: number): boolean {
   return guestProcess(paths, vmid) !== undefined;
 }
 
-/** VMIDs with a living QEMU process, found by their pid files. */
+/** Returns the VMIDs whose PID file refers to a running QEMU process. */
 export function runningGuests(paths: DataPaths): number[] {
   return leftovers(paths).filter((vmid) => isRunning(paths, vmid));
 }
 
-/** VMIDs with a pid file, whether its process lives or not. */
+/** Returns the VMIDs that have a PID file, whether or not the process is still running. */
 export function leftovers(paths: DataPaths): number[] {
   let names: string[];
   try {
@@ -48,7 +48,10 @@ export function leftovers(paths: DataPaths): number[] {
     .map(Number);
 }
 
-/** Removes what a dead QEMU leaves: sockets, pid file, taps, firewall, control group, TPM, shared directories. Safe to repeat. */
+/**
+ * Removes everything that an exited QEMU leaves behind, including sockets, PID file, tap devices, firewall
+ * rules, cgroup, and the TPM and virtiofs helpers. Idempotent.
+ */
 export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid: number): Promise<void> {
   const run = qemuRunPaths(paths, vmid);
   const taps = new RegExp(`^tap${vmid}i\\d+$`);
@@ -76,14 +79,14 @@ export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid:
 }
 
 /**
- * Ends processes of a guest that no pid file names: the process that started them was killed before writing it. They are known
- * by the path of their socket.
+ * Kills processes of a VM that are not recorded in a PID file, which happens if their parent was killed
+ * before writing it. They are identified by the socket path in their arguments.
  */
 export async function endOrphans(paths: DataPaths, vmid: number): Promise<void> {
   const known = guestProcess(paths, vmid)?.pid;
   const { qmp, tpm, virtiofs } = qemuRunPaths(paths, vmid);
   const shares = qemuVirtiofsKeys.map(virtiofs);
-  // A TPM or a shared directory is a stray only when nothing uses it.
+  // swtpm and virtiofsd count as orphans only if the VM is not running.
   const socketsOf = new Map<string, readonly string[]>([
     [qemuProgram, [qmp]],
     ...(known === undefined
@@ -98,7 +101,8 @@ export async function endOrphans(paths: DataPaths, vmid: number): Promise<void> 
     const pid = Number(name);
     if (!Number.isInteger(pid) || pid === known) continue;
     const args = commandLine(pid);
-    // It may be behind prlimit and setpriv, which are about to become it.
+    // Check every argument, because the program may still be wrapped in prlimit and setpriv, which are about
+    // to exec it.
     const sockets = args.flatMap((word) => socketsOf.get(word) ?? []);
     if (!sockets.some((socket) => args.some((one) => namesSocket(one, socket)))) continue;
     const startTime = processStat(pid)?.startTime;
@@ -109,32 +113,36 @@ export async function endOrphans(paths: DataPaths, vmid: number): Promise<void> 
 }
 
 /**
- * `socket,id=qmp,path=/…/100.qmp,server=on`, `unix:/…/100.qmp,server=on` or `--socket-path=/…/100.vfs0`, never
- * another folder with the same ending.
+ * Returns true if an argument refers to the socket, as in `socket,id=qmp,path=/…/100.qmp,server=on`,
+ * `unix:/…/100.qmp,server=on` or `--socket-path=/…/100.vfs0`. A longer path with the same suffix does not
+ * match.
  */
 const namesSocket = (argument: string, socket: string): boolean =>
   argument.includes(`=${socket},`) || argument.includes(`:${socket},`) || argument.endsWith(`=${socket}`);
 
-/** The last lines that QEMU wrote behind byte `from` of its log, for an error. */
+/** Returns the last lines of the QEMU log after byte offset `from`, for use in an error message. */
 export function lastWords(paths: DataPaths, vmid: number, from: number): string {
   const lines = readTail(qemuRunPaths(paths, vmid).log, from).trim().split('\n').slice(-5);
   return lines.map(withoutArgument).join('; ');
 }
 
-/** `qemu-system-x86_64: -blockdev {…}: Could not open …` without what stands in the task's own terms anyway. */
+/**
+ * Strips the program name and the offending argument from a line such as `qemu-system-x86_64: -blockdev {…}:
+ * Could not open …`. The task's own message already provides that context.
+ */
 function withoutArgument(line: string): string {
   return line.replace(/^qemu-system-\w+: /, '').replace(/^-[\w-]+ (?:\{.*\}|\S+): /, '');
 }
 
-/** Size of the log now: what comes after belongs to the next start. */
+/** Returns the current size of the log. Anything written after this offset belongs to the next start. */
 export function logSize(paths: DataPaths, vmid: number): number {
   return statSync(qemuRunPaths(paths, vmid).log, { throwIfNoEntry: false })?.size ?? 0;
 }
 
-/** Bytes of a guest's log from which on a start begins a new one and keeps this as the one before. */
+/** Log size at which the next start rotates a VM's log. One previous log is kept. */
 const longLog = 1024 * 1024;
 
-/** A guest that complains all the time must not fill the disk over the years. */
+/** Rotates the log if it is too large, so that a VM that logs constantly cannot fill the disk over time. */
 export function rotateLog(paths: DataPaths, vmid: number): void {
   if (logSize(paths, vmid) < longLog) return;
   const { log } = qemuRunPaths(paths, vmid);

@@ -1,4 +1,4 @@
-/** Asking a guest to shut down, and what happens when it does not. */
+/** Shuts down a VM gracefully and handles guests that do not comply. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -13,18 +13,21 @@ import type { QmpClient } from '../qmp/client.ts';
 import { endProcess, guestLock, hasAgent, withQmp } from './power.ts';
 import { guestProcess, waitForExit } from './process.ts';
 
-/** Seconds that a guest gets to shut down when nothing else is said. */
+/** Default time that a guest gets to shut down. */
 const defaultTimeout = 180;
-/** How long other users of the guest agent, and the agent itself, are waited for (ms). */
+/** Timeout for gaining access to the guest agent, and for the agent's response. */
 const agentPatience = 5_000;
 
 export interface ShutdownOptions {
-  /** Seconds. */
+  /** Timeout in seconds. */
   readonly timeout?: number | undefined;
   readonly forceStop?: boolean | undefined;
 }
 
-/** Asks the guest to shut down: by its agent where it has one, else by the ACPI power button. */
+/**
+ * Asks the guest to shut down, through the guest agent if there is one and otherwise with the ACPI power
+ * button.
+ */
 export async function shutdownGuest(
   services: GuestServices,
   vmid: number,
@@ -34,7 +37,7 @@ export async function shutdownGuest(
   await guestLock(services, vmid, task, () => shutDown(services, vmid, options, task));
 }
 
-/** The caller holds the lock. */
+/** Like `shutdownVm`, but the caller must hold the guest lock. */
 export async function shutDown(
   services: GuestServices,
   vmid: number,
@@ -56,7 +59,10 @@ export async function shutDown(
   } else throw problem;
 }
 
-/** Undefined when the guest is down; else why it is not. Rejects when the task is stopped. */
+/**
+ * Requests a shutdown and waits for QEMU to exit. Returns undefined on success, or an error that describes
+ * the failure. Rejects if the task is aborted.
+ */
 async function askAndWait(
   services: GuestServices,
   vmid: number,
@@ -65,7 +71,7 @@ async function askAndWait(
   task: TaskContext,
 ): Promise<RyokanError | undefined> {
   try {
-    // The connection is not held while waiting: a console that is opened meanwhile needs it.
+    // Release the QMP connection before waiting, because opening a console in the meantime needs it.
     await withQmp(services, vmid, (qmp) => ask(services, vmid, qmp, task));
   } catch (cause) {
     if (!guestProcess(services.paths, vmid)) return undefined;
@@ -94,7 +100,10 @@ async function ask(services: GuestServices, vmid: number, qmp: QmpClient, task: 
   await qmp.execute('system_powerdown');
 }
 
-/** In the queue of the agent's users: a command of somebody else is not broken off. */
+/**
+ * Sends the shutdown request to the guest agent. It is queued behind other callers so that their commands are
+ * not interrupted.
+ */
 async function askAgent(
   services: GuestServices,
   vmid: number,

@@ -1,4 +1,7 @@
-/** What the command line cannot say: QMP commands for a guest that was just started, before its first instruction. */
+/**
+ * Builds the QMP commands for settings that the command line cannot express. They are sent after QEMU starts
+ * and before the guest runs.
+ */
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { guestMemory } from '../command-line/context.ts';
@@ -10,10 +13,10 @@ export interface QmpCommand {
   readonly arguments: QmpArguments;
 }
 
-/** Seconds between the guest's reports of its memory; each wakes it up. */
+/** Interval between the guest's memory statistics reports. Each report wakes up the guest. */
 const balloonInterval = 2;
 
-/** In the order in which they must run. */
+/** Returns the commands in the order in which they must run. */
 export function startCommands(config: QemuConfig): QmpCommand[] {
   const commands: QmpCommand[] = [];
   for (const key of qemuNetKeys) {

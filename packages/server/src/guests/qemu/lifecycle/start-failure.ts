@@ -1,4 +1,4 @@
-/** Why QEMU did not start, in the terms of the configuration, and what to do. */
+/** Translates QEMU start failures into actionable messages that refer to the VM config. */
 
 import { readdirSync, readlinkSync, statSync } from 'node:fs';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
@@ -9,11 +9,11 @@ import { findUser, guestUser } from '../../../host/process/users.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { lastWords } from './process.ts';
 
-/** The drive that a line of QEMU's is about. */
+/** The drive that a QEMU error line refers to. */
 interface Subject {
-  /** `scsi0: `, or nothing when the line does not say. */
+  /** Message prefix such as `scsi0: `, or an empty string if the line names no drive. */
   readonly key: string;
-  /** The image, as QEMU opens it. */
+  /** Path of the image as passed to QEMU. */
   readonly path: string;
 }
 
@@ -67,7 +67,10 @@ const explanations: readonly Explanation[] = [
   },
 ];
 
-/** What QEMU's log says behind byte `from`: known problems with their remedy, else its last lines; '' for nothing. */
+/**
+ * Explains a failed start from the QEMU log after byte offset `from`. Returns advice for a known problem,
+ * otherwise the last log lines, or an empty string if nothing was logged.
+ */
 export function startFailure(paths: DataPaths, vmid: number, from: number): AnyText {
   const words = lastWords(paths, vmid, from);
   for (const line of readTail(qemuRunPaths(paths, vmid).log, from).split('\n')) {
@@ -79,7 +82,7 @@ export function startFailure(paths: DataPaths, vmid: number, from: number): AnyT
   return words;
 }
 
-/** `-blockdev {"node-name":"drive-scsi0",…,"filename":"/…"}: …` */
+/** Extracts the drive from a line such as `-blockdev {"node-name":"drive-scsi0",…,"filename":"/…"}: …`. */
 export function subjectOf(line: string): Subject {
   const key = /"node-name":"(?:drive|format|file)-([a-z]+\d+)/.exec(line)?.[1];
   const path = /"filename":"((?:[^"\\]|\\.)*)"/.exec(line)?.[1];
@@ -89,7 +92,7 @@ export function subjectOf(line: string): Subject {
   };
 }
 
-/** The processes that have a file open. */
+/** Describes the processes that have the file open. */
 function users(path: string): AnyText {
   const found = readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name) && hasOpen(name, path))
@@ -103,7 +106,7 @@ function hasOpen(pid: string, path: string): boolean {
   try {
     return readdirSync(`/proc/${pid}/fd`).some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === path);
   } catch {
-    // It ended in between, or closed a file.
+    // The process exited or closed a file during the scan.
     return false;
   }
 }

@@ -1,4 +1,7 @@
-/** What a start gathers and makes on the node before QEMU runs: each part adds to the QemuHost of the command line. */
+/**
+ * Prepares the host resources that a VM needs before QEMU runs. Each step contributes fields to the
+ * `QemuHost` that the command line is built from.
+ */
 
 import { chown, copyFile } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
@@ -28,26 +31,29 @@ import { tpm } from '../resources/tpm.ts';
 import { virtiofs } from '../resources/virtiofs.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
-/** One start of a guest, as its parts see it. */
+/** Context passed to each step of a VM start. */
 export interface GuestStart {
   readonly services: GuestServices;
   readonly vmid: number;
-  /** With pending changes carried out. */
+  /** The VM config with pending changes applied. */
   readonly config: QemuConfig;
   /** The user that QEMU runs as. */
   readonly user: { readonly uid: number; readonly gid: number };
   readonly context: ChangeContext;
-  /** It runs on another node and comes over: what it has made of its disks stays. */
+  /**
+   * True for an incoming migration. Disk contents, such as the cloud-init image and TPM state, must then be
+   * left unchanged.
+   */
   readonly arrives?: boolean;
 }
 
 /**
- * Makes or finds one thing that QEMU needs and says where it is. What it makes on the node is registered for undo, and
- * cleanUpAfter removes it when the guest has ended.
+ * Creates or looks up one resource that QEMU needs and returns its location. A step registers an undo for
+ * anything it creates on the node, and `cleanUpAfter` removes the resource when the VM exits.
  */
 type StartPart = (start: GuestStart) => Promise<Partial<QemuHost>> | Partial<QemuHost>;
 
-/** In this order, one after the other. */
+/** The steps run sequentially in this order. */
 const parts: readonly StartPart[] = [
   nodeFacts,
   customCpuOf,
@@ -70,7 +76,7 @@ export async function gatherHost(start: GuestStart): Promise<QemuHost> {
   return host as unknown as QemuHost;
 }
 
-/** What this node and its QEMU are and have. */
+/** Returns the properties and capabilities of this node and its QEMU. */
 export async function nodeFacts({
   services: { paths, store },
 }: Pick<GuestStart, 'services'>): Promise<Partial<QemuHost>> {
@@ -89,7 +95,7 @@ export async function nodeFacts({
   };
 }
 
-/** UEFI guests without an efidisk0 get variables that last until they stop. */
+/** Creates a temporary variable store for a UEFI VM without efidisk0. It lasts until the VM stops. */
 async function temporaryVariables(start: GuestStart): Promise<Partial<QemuHost>> {
   const { config, user } = start;
   if (config.bios !== 'ovmf' || config.efidisk0 !== undefined) return {};
@@ -108,7 +114,7 @@ async function volumes({ services, config }: GuestStart): Promise<Partial<QemuHo
   return { volumes: resolved };
 }
 
-/** What is wrong with a volume says which drive it keeps from the guest. */
+/** Like `resolveVolume`, but adds the drive key and a remedy to any error. */
 async function volumeOf(
   services: GuestServices,
   key: string,
@@ -128,7 +134,7 @@ async function volumeOf(
   }
 }
 
-/** How QEMU opens the volume of a drive; undefined for an empty one. */
+/** Resolves how QEMU opens a drive's volume. Returns undefined for an empty drive. */
 export async function resolveVolume(
   services: GuestServices,
   key: string,
@@ -148,7 +154,10 @@ export async function resolveVolume(
   };
 }
 
-/** The layers below a volume whose snapshots are files, so that each gets a node by which it can be changed later. */
+/**
+ * Returns the backing chain of a volume whose snapshots are separate files. Each layer gets a named node so
+ * that it can be changed later.
+ */
 async function layersOf(
   services: GuestServices,
   volid: string,

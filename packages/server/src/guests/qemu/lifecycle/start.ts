@@ -1,4 +1,7 @@
-/** Starting a QEMU guest: gather what its command line needs, run QEMU without rights, wait until it answers. */
+/**
+ * Starts a VM. Prepares the inputs for its command line, launches QEMU unprivileged and waits for it to
+ * respond.
+ */
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
@@ -42,31 +45,36 @@ import { gatherHost } from './start-host.ts';
 
 export interface StartOptions {
   readonly skiplock?: boolean | undefined;
-  /** Milliseconds until QEMU must answer. */
+  /** Timeout in ms for QEMU to respond. */
   readonly timeout?: number | undefined;
   readonly machine?: string | undefined;
-  /** Memory to go on from, instead of booting; that of a suspended guest is taken without asking. */
+  /** Saved state to restore instead of booting. A suspended VM's own state is restored automatically. */
   readonly state?: StateToLoad | undefined;
-  /** A person has confirmed that the guest runs nowhere else, see guests/core/start-without-quorum.ts. */
+  /**
+   * The user has confirmed that the VM is not running anywhere else. See guests/core/start-without-quorum.ts.
+   */
   readonly withoutQuorum?: boolean | undefined;
-  /** Ready, but before its first instruction: somebody else lets it go on. */
+  /** Leaves the VM paused before its first instruction, so that the caller can resume it later. */
   readonly paused?: boolean;
-  /** A guest that runs on another node and comes over. */
+  /** Set if the VM is being migrated from another node. */
   readonly arrival?: Arrival | undefined;
 }
 
 export interface Arrival {
-  /** What the guest has there. */
+  /** The hardware that the VM has on the source node. */
   readonly hardware: Partial<QemuHost>;
-  /** Runs while QEMU starts. */
+  /** Runs concurrently with QEMU's startup. */
   prepare?(): Promise<void>;
-  /** Resolves when the guest has arrived and belongs to this node; says whether it is to go on. */
+  /**
+   * Resolves once the migration has completed and this node owns the VM. The result says whether to resume
+   * the VM.
+   */
   receive(qmp: QmpClient): Promise<boolean>;
 }
 
 const defaultStartTimeout = 30_000;
 
-/** The caller holds the guest's lock. Rejects when it runs already. */
+/** Starts the VM. The caller must hold the guest lock. Rejects if the VM is already running. */
 export async function startGuest(
   services: GuestServices,
   vmid: number,
@@ -85,7 +93,7 @@ export async function startGuest(
   demandMemory(config, vmid);
   demandFirmware(config);
   const user = guestAccount();
-  // What an earlier QEMU of this guest left when the machine or the daemon went down.
+  // Clean up anything that a previous QEMU of this VM left behind when the host or the daemon went down.
   await guestEnded(services, qemuKind, vmid, context);
   if (!arrival) await preStart(services, vmid, context);
   context.undo('guest.clean-up', { vmid });
@@ -135,7 +143,7 @@ export async function startGuest(
   await postStart(services, vmid, context);
 }
 
-/** What forbids a start, said before a task is made. */
+/** Throws if the VM cannot be started. Runs before the task is created. */
 export function demandStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   if (file.properties.template === '1') {
@@ -152,12 +160,15 @@ export function demandStartable(services: GuestServices, vmid: number, skiplock:
     throw new RyokanError('state', msg('qemu.alreadyRunning')`VM ${vmid} already running`);
 }
 
-/** A task that ends it holds its lock: a start behind that waits for it. */
+/**
+ * Returns true if a stop or shutdown task holds the guest lock. A start is then allowed, and waits for that
+ * task.
+ */
 function isBeingStopped(services: GuestServices, vmid: number): boolean {
   return /:qm(?:stop|shutdown):/.test(services.locks.holder(`qemu-${vmid}`) ?? '');
 }
 
-/** The configuration with pending changes carried out and stored. */
+/** Applies and stores the pending changes, and returns the resulting config. */
 async function configForStart(
   services: GuestServices,
   vmid: number,
@@ -167,10 +178,10 @@ async function configForStart(
   const { store, settings } = services;
   const stored = readGuest(store, 'qemu', settings.node, vmid);
   const due = applyPending(stored.file);
-  // Written down at a guest's first start: what it finds now is what it shall find from then on.
+  // Record the hardware version at the first start, so that the VM sees the same hardware from then on.
   const pinned = { ...due, properties: withHardware(due.properties) };
   const guest = await storeForStart(services, stored, pinned, (line) => context.warn(line));
-  // Disks whose removal together with their volumes waited for this start.
+  // Remove the volumes of disks whose deletion was pending until this start.
   const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
   const gone = dropped.filter((volid) => !namesAnywhere(guest.file, volid));
   await removeVolumes(services, vmid, gone, context);
@@ -179,8 +190,8 @@ async function configForStart(
 }
 
 /**
- * The configuration for a state that was saved: exactly the hardware of then. What is pending waits for a start without
- * a state.
+ * Returns the config for restoring a saved state, which needs exactly the same hardware. Pending changes stay
+ * pending until the next cold start.
  */
 function configForState(services: GuestServices, vmid: number): QemuConfig {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
@@ -206,7 +217,9 @@ function commandLine(config: QemuConfig, host: QemuHost): { args: string[]; note
   return { args: qemuCommandLine(config, host, (line) => notes.push(line)), notes };
 }
 
-/** QEMU in a session of its own, as the guests' user, with its output in the guest's log. */
+/**
+ * Spawns QEMU in its own session as the account that VMs run as, with its output appended to the VM's log.
+ */
 function launch(
   services: GuestServices,
   vmid: number,
@@ -231,7 +244,8 @@ function launch(
     const limit = locksMemory ? ['prlimit', '--memlock=unlimited:unlimited'] : [];
     const [first, ...rest] = [...guard, ...limit];
     if (first === undefined) return spawn(qemuProgram, args, { ...options, uid: user.uid, gid: user.gid });
-    // Only root can do this, so the user is changed behind it. Each program becomes the next: one process.
+    // The wrappers need root, so privileges are dropped after them. Each program execs the next, so the PID
+    // stays the same.
     const become = ['setpriv', `--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups'];
     return spawn(first, [...rest, ...become, qemuProgram, ...args], options);
   } finally {
@@ -275,7 +289,7 @@ async function untilReady(
     qemu.unref();
     return qmp;
   } catch (cause) {
-    // Its socket may close a moment before its end is known.
+    // The socket may close slightly before the process exit is reported.
     for (let waited = 0; waited < 300 && !ended.signal.aborted; waited += 20) await sleep(20);
     const words = startFailure(services.paths, vmid, logStart);
     const reason = ended.signal.aborted

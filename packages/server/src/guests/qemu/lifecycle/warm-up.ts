@@ -1,6 +1,7 @@
 /**
- * Goes through the start of an ordinary guest without starting one. A worker does this while it waits for a job: Node.js
- * compiles a function when it is first called, and for a start that is a quarter of what it takes.
+ * Warms up the VM start code by running it for a typical VM without starting anything. A worker does this
+ * while waiting for a job. Node.js compiles each function on its first call, which otherwise accounts for a
+ * quarter of the start time.
  */
 import { availableParallelism, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -17,10 +18,10 @@ import { cpuFacts, hasIoUring, ovmfFolder, qemuVersion } from '../qemu-facts.ts'
 import { isRunning } from './process.ts';
 import { startCommands } from './start-commands.ts';
 
-/** Only for names: nothing of this guest is made. */
+/** Placeholder VMID that is used only in names. Nothing is created for it. */
 const vmid = 100;
 
-/** What most guests have, each kind of device once. */
+/** A typical VM config with one device of each common kind. */
 const ordinary = `agent: 1
 balloon: 512
 boot: order=scsi0;ide2;net0
@@ -42,7 +43,10 @@ sockets: 1
 vmgenid: 6f3b4d63-6c47-4f4e-9c05-0b6b7a3c7f02
 `;
 
-/** Resolves with the command line, of which nothing was run. A job that comes in between is not kept waiting for long. */
+/**
+ * Runs the warm-up and returns the generated command line without executing it. Yields to the event loop
+ * regularly so that an incoming job is not delayed for long.
+ */
 export async function rehearseStart(services: GuestServices): Promise<string[]> {
   const { paths, settings, storage } = services;
   const file = applyPending(parseConfigFile(ordinary, 'rehearsal'));
@@ -73,7 +77,7 @@ export async function rehearseStart(services: GuestServices): Promise<string[]> 
   await turn();
   const args = qemuCommandLine(config, host, () => {});
   startCommands(config);
-  // The storage that every node has on its own disk; others may hang.
+  // Use the `local` storage, which is on every node's own disk. Other storages may hang.
   await storage.info('local:100/vm-100-disk-0.qcow2').catch(() => {});
   return args;
 }

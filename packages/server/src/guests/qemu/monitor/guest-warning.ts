@@ -1,4 +1,7 @@
-/** What keeps a guest from working although its QEMU runs, in words that say what to do. */
+/**
+ * Builds actionable warning messages for a VM that cannot make progress even though its QEMU process is
+ * running.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
@@ -6,7 +9,7 @@ import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { processStat } from '../../../host/process/procfs.ts';
 import { readableSize } from '../../../storage/images/image-names.ts';
 
-/** Why a QEMU says nothing, as far as its process tells. */
+/** Explains why QEMU is unresponsive, based on the state of its process. */
 export function silenceText({ pid }: ProcessId): Text {
   const state = processStat(pid)?.state;
   if (state === 'T' || state === 't')
@@ -22,7 +25,7 @@ export function silenceText({ pid }: ProcessId): Text {
   )`QEMU does not respond: its process ${pid} is busy or hangs. Check the load of the node and the log of the guest, or stop the guest`;
 }
 
-/** For operations that need a response of such a QEMU. */
+/** Creates the error for an operation that needs a response from an unresponsive QEMU. */
 export const notAnswering = (vmid: number, process: ProcessId, cause?: unknown) =>
   new RyokanError(
     'unavailable',
@@ -45,28 +48,28 @@ const byState: Readonly<Record<string, Text>> = {
   )`The watchdog of the guest expired and paused it. Check its console, then resume or reset it`,
 };
 
-/** What a run state of QEMU means for a person; undefined for states that need no one. */
+/** Returns the warning for a QEMU run state, or undefined if the state needs no attention. */
 export const stateText = (qmpstatus: string): Text | undefined => byState[qmpstatus];
 
-/** A disk whose reads or writes fail. */
+/** A disk with I/O errors. */
 export interface FailingDisk {
   readonly key: string;
-  /** What the configuration names; undefined when it does not say. */
+  /** Volume ID from the VM config, if known. */
   readonly volid?: string | undefined;
   /** `write` or `read`. */
   readonly operation: string;
-  /** The operating system's words: `Input/output error`. */
+  /** Error message from the operating system, such as `Input/output error`. */
   readonly reason: string;
   readonly noSpace: boolean;
-  /** The guest was paused; otherwise it was told of the error. */
+  /** True if QEMU paused the VM, false if it reported the error to the guest. */
   readonly paused: boolean;
   readonly storage?: DiskStorage | undefined;
 }
 
-/** The storage of a failing disk; without figures when it does not say. */
+/** The storage of a failing disk. `space` is absent if the storage does not report its usage. */
 export interface DiskStorage {
   readonly name: string;
-  /** Bytes. */
+  /** Free and total space in bytes. */
   readonly space?: { readonly free: number; readonly total: number };
 }
 
@@ -101,11 +104,14 @@ function spaceText(storage: DiskStorage | undefined): AnyText {
   )` on storage '${storage.name}' (${readableSize(free)} of ${readableSize(total)} free)`;
 }
 
-/** Room on a storage from which on a guest that ran out of it is let go on: not for the last few blocks. */
+/**
+ * Returns true if a storage has enough free space to resume a VM that ran out of it. The threshold avoids
+ * resuming when only a few blocks are free.
+ */
 export const enoughRoom = ({ free, total }: { free: number; total: number }): boolean =>
   free >= Math.min(64 * 1024 * 1024, total / 10);
 
-/** For a guest whose QEMU ended without having said that it would. `words`: the end of its log. */
+/** Returns the message for a QEMU process that exited unexpectedly. `lastOutput` is the end of its log. */
 export function crashText(time: Date, words: string): Text {
   const at = `${time.toISOString().slice(0, 19)}Z`;
   const advice = msg(

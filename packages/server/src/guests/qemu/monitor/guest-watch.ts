@@ -1,4 +1,4 @@
-/** What QEMU says of one running guest, kept current by its events and by a question now and then. */
+/** Tracks the state of one running VM through QMP events and periodic status queries. */
 
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, joinTexts } from '@ryokan/api/text.ts';
@@ -9,7 +9,7 @@ import type { QmpClient, QmpEvent } from '../qmp/client.ts';
 import { failingDiskText, silenceText, stateText } from './guest-warning.ts';
 import { BlockErrors, failingDisks, hasRoomAgain } from './io-errors.ts';
 
-/** Events after which the run state is another one, or a disk fails. */
+/** Events that indicate a change of run state or a disk error. */
 const stateEvents: ReadonlySet<string> = new Set([
   'STOP',
   'RESUME',
@@ -21,29 +21,32 @@ const stateEvents: ReadonlySet<string> = new Set([
   'POWERDOWN',
 ]);
 
-/** How long QEMU may think about a question before the guest counts as not answering (ms). */
+/** Time to wait for a QMP response before the VM is marked as unresponsive. */
 export const answerPatience = 3_000;
-/** The question itself is given up only with the connection: its answer tells that QEMU is back. */
+/**
+ * Effectively no timeout. The status query stays open until the connection closes, because a late response
+ * shows that QEMU has recovered.
+ */
 const untilClosed = 2 ** 31 - 1;
 
 export class GuestWatch {
-  /** QEMU's run state: running, paused, prelaunch, io-error, … The last one that it told. */
+  /** The last run state that QEMU reported, such as running, paused, prelaunch or io-error. */
   qmpstatus = '';
-  /** Its machine type: `pc-i440fx-7.2`. */
+  /** Machine type, such as `pc-i440fx-7.2`. */
   machine = '';
-  /** What QEMU says. */
+  /** Current problem with QEMU or its disks, if any. */
   private trouble: AnyText | undefined;
-  /** What is wrong with the programs that serve it. */
+  /** Problems with the VM's helper processes. */
   private readonly helperProblems: AnyText[] = [];
-  /** QEMU has not answered for a while. */
+  /** True while a status query is overdue. */
   silent = false;
-  /** QEMU has said that it ends: what follows is no crash. */
+  /** True once QEMU has announced its shutdown, so that its exit is not treated as a crash. */
   ending = false;
   private readonly errors = new BlockErrors();
   private looking: Promise<void> | undefined;
   private again = false;
 
-  /** Listens from now on; `look` asks for the first time. */
+  /** Subscribes to QMP events. Call `refresh` to fetch the initial state. */
   constructor(
     private readonly services: GuestServices,
     private readonly vmid: number,
@@ -58,13 +61,13 @@ export class GuestWatch {
     return `${major}.${minor}.${micro}`;
   }
 
-  /** What keeps the guest from working, and what to do. */
+  /** Describes what prevents the VM from working and how to fix it. */
   get warning(): AnyText | undefined {
     const problems = [...(this.trouble === undefined ? [] : [this.trouble]), ...this.helperProblems];
     return problems.length === 0 ? undefined : joinTexts(problems, '\n');
   }
 
-  /** A program that serves the guest has ended. */
+  /** Records that one of the VM's helper processes has exited. */
   helperEnded(problem: AnyText): void {
     this.helperProblems.push(problem);
     this.services.log.warn(
@@ -74,20 +77,23 @@ export class GuestWatch {
     this.onChange();
   }
 
-  /** Asks what does not change while it runs. QEMU answers in order: a look that follows comes back later. */
+  /**
+   * Queries the machine type, which does not change while the VM runs. QEMU responds in order, so the value
+   * is set by the time a later `refresh` resolves.
+   */
   ask(): void {
     this.qmp.execute<string>('qom-get', { path: '/machine', property: 'type' }).then(
       (type) => {
         this.machine = type.replace(/-machine$/, '');
       },
-      // It ended over the question.
+      // QEMU exited before it answered the query.
       () => {},
     );
   }
 
-  /** Brings all up to date. Rejects when the connection ends. */
+  /** Updates the run state and the warning. Rejects if the connection closes. */
   look(): Promise<void> {
-    // Events come in bunches: one more look behind the present one sees what all of them did.
+    // Events arrive in bursts. One more refresh after the current one covers all of them.
     if (this.looking) this.again = true;
     this.looking ??= this.lookUntilQuiet().finally(() => {
       this.looking = undefined;
@@ -103,7 +109,7 @@ export class GuestWatch {
     if (event.event === 'WATCHDOG')
       this.services.log.warn({ vmid: this.vmid, ...event.data }, 'the watchdog of a guest ran out');
     if (event.event === 'RESUME' || event.event === 'RESET') this.errors.resumed();
-    // It may end over the question; the owner of the connection notices that.
+    // QEMU may exit during the query. The owner of the connection handles that case.
     if (stateEvents.has(event.event)) this.look().catch(() => {});
   }
 
@@ -117,7 +123,7 @@ export class GuestWatch {
     } while (this.again);
   }
 
-  /** QEMU answers in order, so that the last answer is the state after the last event. */
+  /** Queries the run state. QEMU responds in order, so the latest response reflects the latest event. */
   private async askState(): Promise<string> {
     const late = setTimeout(() => this.fallSilent(), answerPatience);
     try {
@@ -150,7 +156,7 @@ export class GuestWatch {
     return disks.length === 0 ? undefined : joinTexts(disks.map(failingDiskText), '\n');
   }
 
-  /** Lets a guest run again for which there is room again; not while a task works on it. */
+  /** Resumes a VM whose storage has free space again. Does nothing while a task holds the guest lock. */
   private async goOn(): Promise<void> {
     const { locks, log } = this.services;
     const { vmid } = this;

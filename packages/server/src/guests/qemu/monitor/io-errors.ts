@@ -1,11 +1,11 @@
-/** Disks of a running guest whose reads or writes fail: which, why, and whether there is room again. */
+/** Tracks the I/O errors of a running VM's disks and checks whether a full storage has free space again. */
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
 import { namesVolume, salvageDrive } from '../drive-value.ts';
 import { limited, type QmpClient, type QmpEvent } from '../qmp/client.ts';
 import { type DiskStorage, enoughRoom, type FailingDisk } from './guest-warning.ts';
 
-/** The last BLOCK_IO_ERROR of a disk. */
+/** The most recent BLOCK_IO_ERROR event of a disk. */
 export interface BlockError {
   readonly operation: string;
   readonly reason: string;
@@ -15,10 +15,10 @@ export interface BlockError {
   readonly time: number;
 }
 
-/** How long (ms) an error that the guest was told of, instead of being paused, is worth showing. */
+/** How long to keep showing an error that was reported to the guest and did not pause the VM. */
 const reportHolds = 10 * 60_000;
 
-/** Keeps the last error of each disk, as QEMU tells of them. */
+/** Records the most recent error event of each disk. */
 export class BlockErrors {
   private readonly byKey = new Map<string, BlockError>();
 
@@ -34,12 +34,15 @@ export class BlockErrors {
     });
   }
 
-  /** The guest goes on: what paused it is tried again, and told again when it fails. */
+  /**
+   * Clears the errors that paused the VM. QEMU retries the failed requests on resume and emits a new event if
+   * they fail again.
+   */
   resumed(): void {
     for (const [key, error] of this.byKey) if (error.paused) this.byKey.delete(key);
   }
 
-  /** Those that are worth showing now. */
+  /** Returns the errors that have not expired. */
   current(): ReadonlyMap<string, BlockError> {
     for (const [key, { paused, time }] of this.byKey) {
       if (!paused && Date.now() - time > reportHolds) this.byKey.delete(key);
@@ -48,22 +51,28 @@ export class BlockErrors {
   }
 }
 
-/** `drive-scsi0` or, for a disc, `drive-ide2-2`: the key of the drive. */
+/** Extracts the drive key from a node name such as `drive-scsi0` or, for a disc, `drive-ide2-2`. */
 const keyOfNode = (node: unknown): string | undefined =>
   /^drive-([a-z]+\d+)(?:-\d+)?$/.exec(String(node ?? ''))?.[1];
 
-/** The key of a drive from its device's id or path: `scsi0`, `/machine/peripheral/virtio0/virtio-backend`. */
+/**
+ * Extracts the drive key from a device ID or path, such as `scsi0` or
+ * `/machine/peripheral/virtio0/virtio-backend`.
+ */
 export const keyOfDevice = (device: unknown): string | undefined =>
   /^(?:\/machine\/peripheral\/)?([a-z]+\d+)(?:\/|$)/.exec(String(device ?? ''))?.[1];
 
-/** As query-block reports a drive. */
+/** An entry returned by `query-block`. */
 interface BlockDevice {
   readonly qdev?: string;
-  /** Only for disks that pause the guest; `ok`, `failed` or `nospace`. */
+  /** `ok`, `failed` or `nospace`. Present only for disks that pause the VM on error. */
   readonly 'io-status'?: string;
 }
 
-/** The disks that fail now. Also right for a guest that was paused before this process began to listen. */
+/**
+ * Returns the disks that are currently failing. Also works for a VM that was paused before this process
+ * started listening for events.
+ */
 export async function failingDisks(
   services: GuestServices,
   vmid: number,
@@ -96,7 +105,7 @@ function volumeOf(key: string, text: string | undefined): string | undefined {
   return drive && namesVolume(drive) ? drive.file : undefined;
 }
 
-/** A storage that is gone may hang instead of failing (ms). */
+/** Timeout for the storage status query. An unreachable storage may hang instead of failing. */
 const storagePatience = 2_000;
 
 async function storageOf(services: GuestServices, volid: string): Promise<DiskStorage> {
@@ -110,7 +119,10 @@ async function storageOf(services: GuestServices, volid: string): Promise<DiskSt
   }
 }
 
-/** Whether all that keeps the guest paused is want of space, and there is some again. */
+/**
+ * Returns true if the VM was paused only by out-of-space errors and all affected storages have enough free
+ * space again.
+ */
 export function hasRoomAgain(disks: readonly FailingDisk[]): boolean {
   const paused = disks.filter((disk) => disk.paused);
   return (

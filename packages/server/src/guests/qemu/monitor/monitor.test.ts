@@ -23,7 +23,10 @@ afterEach(async () => {
   await rm(root, { recursive: true });
 });
 
-/** Speaks QMP as QEMU does; `answers` are what query-status is answered with, each in one write. */
+/**
+ * Starts a fake QMP server. `responses` are the successive replies to `query-status`, each sent in a single
+ * write.
+ */
 function fakeQemu(path: string, answers: readonly ((id: number) => string)[]): Promise<void> {
   const left = [...answers];
   server = createServer((socket) => {

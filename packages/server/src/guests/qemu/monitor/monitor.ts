@@ -1,6 +1,7 @@
 /**
- * The daemon's eye on running QEMU guests: one QMP connection each, on the event socket, for as long as QEMU lives.
- * New guests are noticed when their socket appears (inotify), ended ones when the connection closes: no polling.
+ * Monitors running VMs for the daemon. Keeps one QMP connection to each VM's event socket for the lifetime of
+ * its QEMU process. Starts are detected with inotify when the socket appears, and exits when the connection
+ * closes, so neither needs polling.
  */
 
 import { EventEmitter, once } from 'node:events';
@@ -32,33 +33,36 @@ import { answerPatience, GuestWatch } from './guest-watch.ts';
 export interface RunningGuest {
   readonly vmid: number;
   readonly process: ProcessId;
-  /** Undefined as long as QEMU has not answered once, as of a halted one after a restart of the daemon. */
+  /**
+   * Undefined until QEMU has responded once. It stays undefined if, for example, the process is stopped when
+   * the daemon restarts.
+   */
   readonly watch: GuestWatch | undefined;
 }
 
-/** Pauses between attempts to connect to a guest that runs and does not answer (ms). */
+/** Initial and maximum backoff between attempts to connect to an unresponsive VM. */
 const firstRetry = 500;
 const longestRetry = 5_000;
-/** How long a guest that has just been started may take until its state is known, for one who asks (ms). */
+/** Maximum time that `settled` waits for the state of a VM that has just started. */
 const settlePatience = 1000;
-/** How long the start of the node waits for guests to answer (ms). */
+/** Maximum time that daemon startup waits for VMs to respond. */
 const openPatience = 3000;
-/** How often each guest is asked whether it is well (ms): a hanging QEMU tells nobody. */
+/** Interval between health checks of each VM. A hung QEMU emits no events. */
 const lookEvery = 5_000;
 
-/** How long after its last connection a QEMU may still be there (ms). */
+/** Time to wait for QEMU to exit after its connection has closed. */
 const exitPatience = 2_000;
 
-/** How long a guest may take to end after what serves it has (ms). */
+/** Time to wait for QEMU to exit after one of its helpers has exited, before warning about the helper. */
 const helperGrace = 1_000;
 
-/** How long a question to a guest waits for the connection to it (ms). */
+/** Maximum time that `connection` waits for the connection to a VM. */
 const connectPatience = 10_000;
 
 export class QemuMonitor {
   private readonly guests = new Map<number, RunningGuest>();
   private readonly connecting = new Set<number>();
-  /** How guests ended that nobody had ended, until they run again. */
+  /** Crash messages by VMID. An entry is kept until the VM runs again. */
   private readonly crashes = new Map<number, AnyText>();
   private watcher: FSWatcher | undefined;
   private lookTimer: NodeJS.Timeout | undefined;
@@ -70,7 +74,7 @@ export class QemuMonitor {
     private readonly onChange: (vmid: number) => void,
   ) {}
 
-  /** Finds the guests that run already, and watches for new ones. */
+  /** Attaches to the VMs that are already running and starts watching for new ones. */
   async open(): Promise<void> {
     const { qemuRun } = this.services.paths;
     this.watcher = watch(qemuRun, (_event, name) => {
@@ -83,7 +87,7 @@ export class QemuMonitor {
     this.lookTimer = setInterval(() => this.lookAtAll(), lookEvery);
     const found = runningGuests(this.services.paths);
     const attached = Promise.all(found.map((vmid) => this.attach(vmid)));
-    // A guest that does not answer keeps the node from nothing.
+    // An unresponsive VM must not block daemon startup.
     await Promise.race([attached, sleep(openPatience, undefined, { ref: false })]);
     await this.cleanUpEnded(found);
   }
@@ -92,7 +96,7 @@ export class QemuMonitor {
     for (const { watch } of this.guests.values()) watch?.look().catch(() => {});
   }
 
-  /** Guests that have ended while nobody looked. */
+  /** Cleans up after VMs that exited while the daemon was not running. */
   private async cleanUpEnded(running: readonly number[]): Promise<void> {
     const ended = leftovers(this.services.paths).filter((vmid) => !running.includes(vmid));
     await Promise.all(ended.map((vmid) => this.cleanUp(vmid)));
@@ -102,7 +106,10 @@ export class QemuMonitor {
     return this.guests.get(vmid);
   }
 
-  /** As `get`, but waits a moment for one that runs and is not connected yet: its start has ended, somebody asks at once. */
+  /**
+   * Like `get`, but waits briefly for a running VM that is not connected yet. This happens when a request
+   * arrives right after the start completes.
+   */
   async settled(vmid: number): Promise<RunningGuest | undefined> {
     const deadline = Date.now() + settlePatience;
     while (!this.guests.has(vmid) && isRunning(this.services.paths, vmid) && Date.now() < deadline)
@@ -114,7 +121,7 @@ export class QemuMonitor {
     return this.guests.values();
   }
 
-  /** What keeps a guest from working, or how it ended when nobody had ended it; with what to do. */
+  /** Returns an actionable message about a problem with a running VM, or about the crash of a stopped one. */
   warning(vmid: number): AnyText | undefined {
     const guest = this.guests.get(vmid);
     if (!guest) return this.crashes.get(vmid);
@@ -122,8 +129,8 @@ export class QemuMonitor {
   }
 
   /**
-   * The connection to a running guest. One that has just been started may not be connected yet: that is waited for.
-   * Rejects with 'state' when it does not run, with 'unavailable' when it does not answer.
+   * Returns the QMP connection of a running VM, waiting for it if the VM has just started. Rejects with
+   * 'state' if the VM is not running, or with 'unavailable' if it does not respond.
    */
   async connection(vmid: number): Promise<QmpClient> {
     demandReal(`a command to VM ${vmid}`);
@@ -138,13 +145,13 @@ export class QemuMonitor {
     }
   }
 
-  /** Resolves at the next connection to any guest, at the latest after `patience` ms. */
+  /** Resolves when a connection to any VM is established, or after `timeoutMs` at the latest. */
   private async connected(patience: number): Promise<void> {
     const ended = new AbortController();
     try {
       await Promise.race([
         once(this.news, 'connected', { signal: ended.signal }),
-        // A guest that ends meanwhile is noticed at the next look.
+        // Wake up regularly so that the caller notices a VM that exits in the meantime.
         sleep(Math.min(patience, 500), undefined, { signal: ended.signal }),
       ]);
     } finally {
@@ -159,13 +166,13 @@ export class QemuMonitor {
     for (const guest of this.guests.values()) guest.watch?.qmp.close();
   }
 
-  /** Connects to a guest; as long as it runs and does not answer, again and again. */
+  /** Connects to a VM, retrying for as long as it is running but unresponsive. */
   private async attach(vmid: number): Promise<void> {
     if (this.guests.get(vmid)?.watch || this.connecting.has(vmid)) return;
     this.connecting.add(vmid);
     const { paths } = this.services;
     let late: NodeJS.Timeout | undefined;
-    // Meanwhile one QEMU may end and another begin, which has its own while.
+    // The VM may be restarted in the meantime, and a new QEMU process gets its own timeout.
     const expectAnswer = (of: ProcessId | undefined) => {
       late = setTimeout(() => {
         const now = guestProcess(paths, vmid);
@@ -186,11 +193,11 @@ export class QemuMonitor {
     }
     const silent = this.guests.get(vmid);
     if (silent) this.detach(silent);
-    // It has ended before anybody could listen to it.
+    // The VM exited before the monitor could connect.
     else if (!this.closed && leftovers(paths).includes(vmid)) void this.cleanUp(vmid);
   }
 
-  /** A guest that runs and has never answered is shown all the same. */
+  /** Lists a running VM as unresponsive even though it has never responded. */
   private showSilent(vmid: number): void {
     const process = guestProcess(this.services.paths, vmid);
     if (!process || this.closed) return;
@@ -203,12 +210,13 @@ export class QemuMonitor {
     const { paths, log } = this.services;
     try {
       const qmp = await connectQmp(qemuRunPaths(paths, vmid).event, { timeout: 15_000, waitForSocket: true });
-      // It listens before it asks: an event right behind the answer would be lost, and nothing would ask again.
+      // Subscribe to events before querying the state. Otherwise an event right after the response would be
+      // lost and the state would stay stale.
       const watch = new GuestWatch(this.services, vmid, qmp, () => this.onChange(vmid));
       const logStart = logSize(paths, vmid);
       watch.ask();
       await watch.look();
-      // Only now: while it was waiting, one QEMU may have ended and another begun.
+      // Look up the process only after connecting, because the VM may have been restarted during the wait.
       const process = guestProcess(paths, vmid);
       if (!process || this.closed) {
         qmp.close();
@@ -232,17 +240,21 @@ export class QemuMonitor {
     }
   }
 
-  /** What serves a guest ends with it, too: a moment later that shows. */
+  /**
+   * Reports a helper's exit unless QEMU exits shortly afterward, since helpers also exit during a normal
+   * shutdown.
+   */
   private async helperEnded(watch: GuestWatch, problem: AnyText): Promise<void> {
     const ending = watch.qmp.closed.then(() => true);
     if (!(await Promise.race([ending, sleep(helperGrace, false, { ref: false })])))
       watch.helperEnded(problem);
   }
 
-  /** The connection has ended, and QEMU with it or a moment later. */
+  /** Handles a closed connection, which usually means that QEMU has exited or is about to. */
   private async lost(guest: RunningGuest, watch: GuestWatch, logStart: number): Promise<void> {
     const gone = this.closed || (await waitForExit(guest.process, exitPatience));
-    // QEMU says beforehand that it ends, also when a signal asks it to; one that is silent is killed by people.
+    // QEMU announces every orderly shutdown, even one triggered by a signal. If it was unresponsive, assume
+    // that an administrator killed it.
     if (gone && !this.closed && !watch.ending && !watch.silent) this.noteCrash(guest.vmid, logStart);
     this.detach(guest);
   }
@@ -260,12 +272,15 @@ export class QemuMonitor {
     void this.cleanUp(guest.vmid);
   }
 
-  /** A guest that ended by itself leaves taps and sockets; a task that ended it holds the lock and cleans up itself. */
+  /**
+   * Removes the tap devices and sockets of a VM that exited on its own. A task that stops a VM holds the
+   * guest lock and does its own cleanup.
+   */
   private async cleanUp(vmid: number): Promise<void> {
     try {
       await endedOutsideTask(this.services, qemuKind, vmid, 600_000);
       this.onChange(vmid);
-      // It has not ended, only the connection has; or it has been started again meanwhile.
+      // Reattach in case only the connection was lost or the VM has been restarted since.
       await this.attach(vmid);
     } catch (error) {
       this.services.log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a guest');

@@ -1,8 +1,8 @@
 /**
- * The disks of a running virtual machine of which some have an I/O thread. QEMU 7.2 ends with an assertion when such a disk
- * gets a copy-before-write filter or is handed out over NBD, and takes the guest along. So QEMU copies the disks to temporary
- * images, all of the same moment, and the backup reads those. It takes as much space as the disks hold, for as long as the
- * backup lasts.
+ * Provides a point-in-time view of a running VM that has disks with an I/O thread. QEMU 7.2 fails an
+ * assertion and crashes the guest if such a disk gets a copy-before-write filter or is exported over NBD.
+ * Instead, QEMU copies all disks to temporary images at the same point in time, and the backup reads those.
+ * For the duration of the backup, this needs as much space as the data on the disks.
  */
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -17,13 +17,16 @@ import { requireQemuConfig } from '../config.ts';
 import { copyLive } from '../copy/live-clone.ts';
 import { qemuKind } from '../kind.ts';
 
-/** Has one of the disks an I/O thread? */
+/** Returns whether any disk of the VM uses an I/O thread. */
 export function hasIoThreads(services: GuestServices, vmid: number): boolean {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   return configuredDrives(requireQemuConfig(file.properties, vmid)).some(({ options }) => options.iothread);
 }
 
-/** Copies the disks and gives `work` the volume of each copy, by the key of its disk. They are removed afterwards. */
+/**
+ * Copies the disks and passes the volume IDs of the copies to `work`, by disk key. The copies are removed
+ * afterward.
+ */
 export async function withCopiedDisks(
   services: GuestServices,
   vmid: number,

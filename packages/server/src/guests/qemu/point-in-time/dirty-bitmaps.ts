@@ -1,11 +1,13 @@
 /**
- * What a running virtual machine has changed since its last backup in a datastore, or since the last run of a replication job, whose
- * name stands in place of the storage then. QEMU keeps a bitmap for each disk, called
- * `ryokan:<storage>:<uuid>` after the backup that it begins with; the same uuid stands in that backup's indexes. A bitmap is
- * gone with the process of the guest, and with the node of its image: then all of the disk is read again.
+ * Tracks the blocks that a running VM has changed since its last backup to a datastore or its last
+ * replication. For replication, the job name takes the place of the storage name.
  *
- * At the moment of a backup, the bitmap for the next one begins before the disks are held and the last one ends after that:
- * what is written in between is in both.
+ * QEMU keeps a dirty bitmap per disk, named `ryokan:<storage>:<uuid>` after the backup at which tracking
+ * started. The same UUID is stored in that backup's indexes. A bitmap is lost when the QEMU process exits or
+ * the image's block node is removed. The whole disk is then read again.
+ *
+ * During a backup, the new bitmap starts recording before the point in time is captured, and the old bitmap
+ * stops afterward. Writes in between are recorded in both.
  */
 
 import { chunkSize } from '../../../storage/datastore/index-file.ts';
@@ -14,11 +16,11 @@ import type { QmpClient } from '../qmp/client.ts';
 
 export interface Tracking {
   readonly storage: string;
-  /** Of the backup that is being made, hexadecimal. */
+  /** Hex-encoded UUID of the current backup. */
   readonly uuid: string;
-  /** Of each disk, by its key: that of the last backup. */
+  /** UUID of the previous backup, by disk key. */
   readonly since: ReadonlyMap<string, string>;
-  /** Bytes that one bit stands for; default: a chunk of a datastore. */
+  /** Number of bytes covered by one bit. Defaults to the datastore chunk size. */
   readonly granularity?: number;
 }
 
@@ -30,13 +32,13 @@ interface BlockNodeInfo {
 const prefix = 'ryokan:';
 const nameOf = (storage: string, uuid: string): string => `${prefix}${storage}:${uuid}`;
 
-/** A bitmap of the last backup that says what has changed. */
+/** Identifies the dirty bitmap that records the changes since the previous backup. */
 export interface Changes {
   readonly node: string;
   readonly name: string;
 }
 
-/** Begins the bitmap for the next backup; that of the last one, when QEMU still has it. */
+/** Starts the bitmap for the next backup. Returns the bitmap of the previous backup if QEMU still has it. */
 export async function beginChanges(
   qmp: QmpClient,
   key: string,
@@ -55,7 +57,7 @@ export async function beginChanges(
   return found ? { node, name: last } : undefined;
 }
 
-/** Uuids of the moments since which QEMU knows what has changed on a disk. */
+/** Returns the UUIDs of the points in time since which QEMU has tracked the changes to a disk. */
 export async function trackedSince(qmp: QmpClient, key: string, storage: string): Promise<string[]> {
   const { name: node } = await imageNode(qmp, key);
   const start = `${prefix}${storage}:`;
@@ -65,8 +67,9 @@ export async function trackedSince(qmp: QmpClient, key: string, storage: string)
 }
 
 /**
- * Notes what the guest has written since the backup began, all that is under way included: QEMU lets no request run while it does
- * this. `node`: that of the image, which has the other bitmaps; it goes with them.
+ * Copies the record of writes since the start of the backup into a disabled bitmap. In-flight writes are
+ * included, because QEMU drains all requests for the transaction. `node` is the image's block node, which
+ * holds the other bitmaps. The new bitmap is cleaned up together with them.
  */
 export async function noteLaterChanges(
   qmp: QmpClient,
@@ -86,14 +89,16 @@ export async function noteLaterChanges(
   return later;
 }
 
-/** The disks are held: what is written from now on is not in this backup. */
+/**
+ * Disables the bitmaps once the point in time is captured, because later writes are not part of this backup.
+ */
 export async function endChanges(qmp: QmpClient, changes: Iterable<Changes>): Promise<void> {
   for (const one of changes) await qmp.execute('block-dirty-bitmap-disable', { ...one });
 }
 
 /**
- * Removes the bitmaps that a finished backup has read. When it has failed, they take in what has been changed meanwhile, and
- * go on in place of the new ones.
+ * Removes the old bitmaps after a successful backup. After a failure, merges the new bitmaps into the old
+ * ones, which then continue recording in their place.
  */
 export async function settleChanges(qmp: QmpClient, isFinished: boolean): Promise<void> {
   const nodes = await qmp.execute<BlockNodeInfo[]>('query-named-block-nodes', { flat: true });

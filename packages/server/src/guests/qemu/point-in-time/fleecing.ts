@@ -1,13 +1,14 @@
 /**
- * The disks of a running virtual machine as they are at one moment, while it goes on writing. In QEMU, for each disk:
+ * Fleecing provides a point-in-time view of a running VM's disks while the guest keeps writing. Each disk has
+ * these QEMU block nodes:
+ * - `drive-scsi0`: the usual root node, which the guest device is attached to
+ * - `before-scsi0`: a filter that copies blocks to the local fleecing image `scratch-scsi0` before they are
+ *   overwritten
+ * - `format-scsi0`: the disk's image
+ * - `moment-scsi0`: the point-in-time view, which reads from both images and is exported over NBD
  *
- *     drive-scsi0    what the device rests on, as always
- *     before-scsi0   copies what is about to be overwritten to `scratch-scsi0`, a local image
- *     format-scsi0   the disk's image
- *     moment-scsi0   reads through both; handed out over NBD
- *
- * So a slow backup never slows the guest. When the local image cannot take a write in time, the moment is lost and the backup
- * fails; the guest goes on.
+ * A slow backup therefore never slows down the guest. If a write to the fleecing image fails or times out,
+ * the view becomes invalid and the backup fails, but the guest keeps running.
  */
 import { rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -42,44 +43,52 @@ import {
   type Tracking,
 } from './dirty-bitmaps.ts';
 
-/** Ends the moment of a guest whose backup died: `{ vmid }`. */
+/** Undo step that stops fleecing after a backup has crashed. Arguments: `{ vmid }`. */
 export const endMomentUndo = 'backup.end-moment';
 
-/** How long a write of the guest may wait for the copy of what it overwrites (s); then the backup is given up. */
+/** Maximum time a guest write may wait for the old data to be copied. After that, the backup fails. */
 const longestWrite = 45;
-/** A disk's flush may take long on a slow storage (ms), and changing the nodes waits for it. */
+/**
+ * QMP timeout in ms for block graph changes. They wait for a disk flush, which can take a long time on slow
+ * storage.
+ */
 const patience = { timeout: 600_000 };
-/** Size with which the local image is made where it is a file: it grows with what is written to it. */
+/** Initial size of a file-based fleecing image. The file grows as data is written to it. */
 const smallImage = 1024 ** 2;
 
 export interface MomentOptions {
-  /** Storage of the local images. */
+  /** Storage for the fleecing images. */
   readonly scratch: string;
-  /** Runs `work` when the guest stands still or is about to go on; default: its agent freezes the file systems. */
+  /** Runs `work` while the guest is paused. By default, the guest agent freezes the file systems instead. */
   readonly hold?: (qmp: QmpClient, work: () => Promise<void>) => Promise<void>;
-  /** Keeps in mind what the guest changes from this moment on. */
+  /** Enables dirty bitmaps that track the guest's changes from this point in time. */
   readonly tracking?: Tracking | undefined;
 }
 
-/** A disk to be read; the caller closes both. */
+/** The point-in-time view of a disk. The caller must close both `disk` and `changes`. */
 export interface HeldDisk {
   readonly disk: NbdClient;
-  /** Its extents say what has changed since the last backup, where that is known. */
+  /** Client whose extents report the changes since the last backup. Absent if they are not known. */
   readonly changes?: NbdClient;
   readonly direct?: DirectImage;
 }
 
-/** A raw image that can be read past QEMU, which is much quicker. What the guest has written since has to be read again. */
+/**
+ * A raw image that can be read directly, which is much faster than going through QEMU. Blocks that the guest
+ * has written since the point in time must be read again over NBD.
+ */
 export interface DirectImage {
   readonly path: string;
-  /** Opens a disk whose extents say what that is; the caller closes it. */
+  /**
+   * Opens a client whose extents report the blocks written since the point in time. The caller must close it.
+   */
   later(): Promise<Pick<NbdClient, 'extents' | 'close'>>;
 }
 
-/** Opens a disk by its key. */
+/** Opens the point-in-time view of the disk with the given key. */
 export type OpenHeldDisk = (key: string) => Promise<HeldDisk>;
 
-/** Takes the moment and runs `work` with it. The caller holds the guest's lock. */
+/** Starts fleecing and runs `work` with the point-in-time view. The caller must hold the guest lock. */
 export async function withMoment<T>(
   services: GuestServices,
   vmid: number,
@@ -91,7 +100,7 @@ export async function withMoment<T>(
   const socket = qemuRunPaths(services.paths, vmid).nbd;
   const scratch: string[] = [];
   const changes = new Map<string, Changes>();
-  /** Nodes of the images, by disk. */
+  /** Block node name of each image, by disk key. */
   const images = new Map<string, string>();
   let isFinished = false;
   task.undo(endMomentUndo, { vmid });
@@ -106,9 +115,9 @@ export async function withMoment<T>(
         const known = options.tracking && (await beginChanges(qmp, disk.key, options.tracking));
         if (known) changes.set(disk.key, known);
       }
-      // A guest that shuts down meanwhile waits for the end of its backup.
+      // If the guest shuts down during the backup, keep QEMU alive until the backup ends.
       await qmp.execute('set-action', { shutdown: 'pause' });
-      // All in one step: QEMU lets no write through while it changes them.
+      // Switch all disks atomically. QEMU blocks guest writes while it reopens the nodes.
       const begin = async () => void (await qmp.execute('blockdev-reopen', { options: filters }, patience));
       if (options.hold) await options.hold(qmp, begin);
       else if (!(await whileFrozen(services, vmid, qmp, task, begin))) await begin();
@@ -138,7 +147,7 @@ export async function withMoment<T>(
     isFinished = true;
     return result;
   } catch (error) {
-    // What QEMU answers for a moment that it had to give up.
+    // QEMU returns these errors for reads from a view that became invalid after a failed copy.
     if (!/(?:Permission denied|Operation not permitted)$/.test(messageOf(error))) throw error;
     throw new RyokanError(
       'failed',
@@ -154,7 +163,10 @@ export async function withMoment<T>(
   }
 }
 
-/** Path of a disk's image, when its bytes are those of the disk, and this node knows all that is written to it. */
+/**
+ * Returns the path of a disk's image if it can be read directly. It must be an unencrypted raw image that
+ * only this node writes to.
+ */
 async function rawImage(
   { storage }: GuestServices,
   disks: readonly GuestDisk[],
@@ -162,7 +174,7 @@ async function rawImage(
 ): Promise<string | undefined> {
   const disk = disks.find(({ key }) => key === wanted);
   if (!disk) return undefined;
-  // Of what other nodes have written, its memory may still have what was there before.
+  // On shared storage, this node's page cache may be stale after another node has written to the image.
   const { capabilities } = await storage.driver(parseVolumeId(disk.volid).storage);
   if (capabilities.shared) return undefined;
   const { format, source, key } = await storage.imageSource(disk.volid);
@@ -191,7 +203,7 @@ async function openLater(
   return NbdClient.connect(qemuRunPaths(services.paths, vmid).nbd, name, { bitmap });
 }
 
-/** The local image of a disk: as large as the disk, and empty. */
+/** Allocates an empty fleecing image of the same size as the disk. */
 async function makeScratch(
   services: GuestServices,
   vmid: number,
@@ -216,7 +228,10 @@ async function makeScratch(
   return made;
 }
 
-/** Adds the nodes of a disk beside the guest; what `blockdev-reopen` needs to put them in its way. */
+/**
+ * Adds a disk's fleecing nodes without affecting the guest. Returns the `blockdev-reopen` options that insert
+ * them into the I/O path.
+ */
 async function addFilter(
   services: GuestServices,
   vmid: number,
@@ -239,7 +254,7 @@ async function addFilter(
   return { ...(await rootOptions(services, vmid, qmp, key)), file: `before-${key}` };
 }
 
-/** The options of the node that a device rests on, without what is below it. */
+/** Returns the options of a drive's root node, without its child node. */
 async function rootOptions(
   services: GuestServices,
   vmid: number,
@@ -259,8 +274,8 @@ async function rootOptions(
 }
 
 /**
- * Puts the disks back as they were, and ends a guest that has shut down meanwhile. `isFinished`: the backup is there. No error
- * when there is nothing to do.
+ * Restores the original block graph and terminates QEMU if the guest has shut down in the meantime.
+ * `isFinished` is true if the backup succeeded. Does nothing if there is nothing to clean up.
  */
 export async function endMoment(
   services: GuestServices,
@@ -273,7 +288,7 @@ export async function endMoment(
     const nodes = await qmp.execute<{ 'node-name': string }[]>('query-named-block-nodes', { flat: true });
     const keys = nodes.flatMap((node) => /^before-(.+)$/.exec(node['node-name'])?.[1] ?? []);
     await untilScratchAnswers(qmp, log);
-    // It may not have been started.
+    // The NBD server may never have been started.
     await qmp.execute('nbd-server-stop', {}, patience).catch(() => {});
     await settleChanges(qmp, isFinished);
     await removeNodes(
@@ -300,12 +315,12 @@ export async function endMoment(
   await endProcess(services, vmid, process, log);
 }
 
-/** Seconds of silence that are told. */
+/** Time after which a warning about an unresponsive directory is logged. */
 const silence = 10;
 
 /**
- * Resolves when the local images can be written to. A change of the nodes before that would stop the guest: QEMU waits for all that is
- * under way on them, and lets nothing else run.
+ * Waits until the file systems of the fleecing images respond. Changing the block graph before then would
+ * stall the guest, because QEMU blocks all other work while it drains the in-flight requests.
  */
 async function untilScratchAnswers(qmp: QmpClient, log: Pick<TaskContext, 'warn'>): Promise<void> {
   const nodes = await qmp.execute<{ 'node-name': string; drv: string; file: string }[]>(
@@ -325,7 +340,7 @@ async function untilScratchAnswers(qmp: QmpClient, log: Pick<TaskContext, 'warn'
       silence * 1000,
     );
     const probe = stagingPath(folder);
-    // A full disk answers, too.
+    // Ignore errors, because even ENOSPC shows that the file system responds.
     await writeFile(probe, '').catch(() => {});
     clearTimeout(late);
     await rm(probe, { force: true });

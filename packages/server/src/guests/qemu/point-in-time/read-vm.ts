@@ -1,4 +1,7 @@
-/** The disks of a virtual machine for its backup, wherever that goes: of a stopped guest, or held at one moment. */
+/**
+ * Opens a VM's disks for a backup to any target. A stopped VM is read directly, and a running VM through a
+ * point-in-time view.
+ */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configForBackup, deviceOf } from '../../../backup/vm/disk-map.ts';
@@ -24,18 +27,24 @@ export type BackupMode = 'snapshot' | 'suspend' | 'stop';
 
 export interface ReadVmOptions {
   readonly mode: BackupMode;
-  /** The guest ran and has been shut down for its backup: it starts as soon as its disks are held. */
+  /**
+   * True if the guest was shut down for this backup. It is restarted as soon as the point in time is
+   * captured.
+   */
   readonly restart: boolean;
-  /** Storage of the images that hold what the guest overwrites. */
+  /** Storage for the fleecing images, which hold the blocks that the guest overwrites. */
   readonly scratch: string;
   readonly tracking?: Tracking | undefined;
-  /** Of programs that read disks; QEMU has its own. */
+  /** I/O priority of the helper programs that read disks. It does not apply to the VM's QEMU process. */
   readonly ionice?: number;
-  /** Default: those that a backup has. */
+  /** Disks to read. Defaults to the disks included in backups. */
   readonly disks?: readonly GuestDisk[];
 }
 
-/** Opens a disk for `work`. The extents of `changes` say what is new since the last backup, where that is known. */
+/**
+ * Opens a disk and passes it to `work`. If `changes` is present, its extents report the changes since the
+ * last backup.
+ */
 export type OpenDisk = (
   disk: GuestDisk,
   work: (client: NbdClient, changes?: NbdClient, direct?: DirectImage) => Promise<void>,
@@ -44,11 +53,11 @@ export type OpenDisk = (
 export interface VmContent {
   readonly disks: readonly GuestDisk[];
   readonly open: OpenDisk;
-  /** `qemu-server.conf`, and the firewall's rules where it has some. */
+  /** `qemu-server.conf`, plus the firewall rules if there are any. */
   readonly files: readonly VmaFile[];
 }
 
-/** The disks of a VM that a backup has, and those that it leaves out by the option backup=0. */
+/** Splits a VM's disks into those included in backups and those excluded with backup=0. */
 export function disksInBackup(properties: Readonly<Record<string, string>>): {
   readonly included: readonly GuestDisk[];
   readonly excluded: readonly GuestDisk[];
@@ -58,7 +67,7 @@ export function disksInBackup(properties: Readonly<Record<string, string>>): {
   return { included: disks.filter(isIncluded), excluded: disks.filter((disk) => !isIncluded(disk)) };
 }
 
-/** Gives `work` what the backup has to have. The caller holds the guest. */
+/** Passes the disks and config files to back up to `work`. The caller must hold the guest lock. */
 export async function readVm(
   services: GuestServices,
   vmid: number,
@@ -78,7 +87,7 @@ export async function readVm(
     work({ disks: included, open, files: await filesOf(services, vmid, included) });
   const fromVolume: OpenDisk = async ({ volid }, work) => {
     const image = await services.storage.imageSource(volid);
-    // A TPM's own process writes its state, a few times a day.
+    // The image may be in use, because the TPM process writes its state a few times a day.
     const inUse = isRunning(services.paths, vmid);
     const { signal } = task;
     const undo = task.undo.bind(task);

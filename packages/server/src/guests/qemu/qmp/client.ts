@@ -1,6 +1,6 @@
 /**
- * Client of the QEMU Machine Protocol (https://www.qemu.org/docs/master/interop/qmp-spec.html): commands with ids,
- * events, errors with their class.
+ * Client for the QEMU Machine Protocol (https://www.qemu.org/docs/master/interop/qmp-spec.html). Matches
+ * responses to commands by ID, dispatches events and exposes QMP error classes.
  */
 
 import type { Socket } from 'node:net';
@@ -9,13 +9,15 @@ import { msg } from '@ryokan/api/text.ts';
 import { guarded } from '../../../host/unexpected-errors.ts';
 import { type ConnectOptions, connectUnix, readLines } from './json-socket.ts';
 
-/** A bigint is sent as a plain number of any length; what QEMU answers never holds one. */
+/**
+ * A bigint is serialized as a plain JSON number of arbitrary length. Parsed responses never contain bigints.
+ */
 export type JsonValue = string | number | bigint | boolean | null | readonly JsonValue[] | JsonObject;
-/** Undefined members are left out when it is sent. */
+/** Members with the value undefined are omitted during serialization. */
 export type JsonObject = { readonly [key: string]: JsonValue | undefined };
 export type QmpArguments = JsonObject;
 
-/** What QEMU says of itself when a client connects. */
+/** The greeting that QEMU sends when a client connects. */
 export interface QmpGreeting {
   readonly version: {
     readonly qemu: { readonly major: number; readonly minor: number; readonly micro: number };
@@ -24,27 +26,30 @@ export interface QmpGreeting {
 }
 
 export interface QmpEvent {
-  /** `SHUTDOWN`, `RESET`, `BLOCK_JOB_COMPLETED`, … */
+  /** Event name, such as `SHUTDOWN`, `RESET` or `BLOCK_JOB_COMPLETED`. */
   readonly event: string;
   readonly data: JsonObject;
-  /** Milliseconds since the epoch, by QEMU's clock. */
+  /** Milliseconds since the epoch, according to QEMU's clock. */
   readonly time: number;
 }
 
 export interface ExecuteOptions {
-  /** Milliseconds; default 10 s. QEMU may still carry the command out after that. */
+  /** Timeout in ms, 10 s by default. QEMU may still execute the command after the timeout. */
   readonly timeout?: number;
   readonly signal?: AbortSignal;
 }
 
 export interface WaitOptions {
-  /** Milliseconds. */
+  /** Timeout in ms. */
   readonly timeout: number;
   readonly signal?: AbortSignal;
   readonly where?: (event: QmpEvent) => boolean;
 }
 
-/** QEMU refused a command. `qmpClass` is `GenericError`, `CommandNotFound`, `DeviceNotFound`, … */
+/**
+ * An error response to a QMP command. `qmpClass` is the error class, such as `GenericError`,
+ * `CommandNotFound` or `DeviceNotFound`.
+ */
 export class QmpError extends RyokanError {
   readonly command: string;
   readonly qmpClass: string;
@@ -59,22 +64,29 @@ export class QmpError extends RyokanError {
 export interface QmpClient {
   readonly greeting: QmpGreeting;
   /**
-   * Runs a command and returns its `return` member. Rejects with QmpError (refused), RyokanError 'unavailable' (the
-   * connection ended, so the guest stopped or crashed) or 'failed' (no answer in time, aborted).
+   * Runs a command and returns the `return` member of the response. Rejects with `QmpError` if QEMU returns
+   * an error, with 'unavailable' if the connection closes because the VM stopped or crashed, or with 'failed'
+   * on a timeout or abort.
    */
   execute<T = unknown>(command: string, args?: QmpArguments, options?: ExecuteOptions): Promise<T>;
-  /** Calls back for each event from now on; returns the function that ends it. */
+  /** Subscribes to all future events and returns a function that unsubscribes. */
   onEvent(listener: (event: QmpEvent) => void): () => void;
-  /** The next event of that name; start waiting BEFORE the command that causes it. */
+  /**
+   * Waits for the next event with the given name. Call this before sending the command that triggers the
+   * event.
+   */
   waitForEvent(name: string, options: WaitOptions): Promise<QmpEvent>;
-  /** Resolves when the connection has ended, for whatever reason; never rejects. */
+  /** Resolves when the connection closes for any reason. Never rejects. */
   readonly closed: Promise<void>;
   close(): void;
 }
 
 const defaultTimeout = 10_000;
 
-/** Connects, reads the greeting and leaves negotiation mode. Defaults: 5 s, the socket must exist. */
+/**
+ * Connects, reads the greeting and completes capability negotiation. By default the timeout is 5 s and the
+ * socket must already exist.
+ */
 export async function connectQmp(
   socketPath: string,
   options: Partial<ConnectOptions> = {},
@@ -100,7 +112,7 @@ interface Waiter {
   reject(error: Error): void;
 }
 
-/** One line from QEMU: a greeting, an answer or an event. */
+/** One line received from QEMU, which is a greeting, a response or an event. */
 interface Message {
   readonly QMP?: QmpGreeting;
   readonly id?: number;
@@ -126,7 +138,8 @@ class Connection implements QmpClient {
   constructor(socket: Socket, path: string) {
     this.socket = socket;
     this.path = path;
-    // 'close' follows and tells the waiters; the error itself (a reset by a dying QEMU) adds nothing.
+    // Ignore the error, which is typically a reset by an exiting QEMU. The 'close' event follows and rejects
+    // all pending commands.
     socket.on('error', () => {});
     this.closed = new Promise((resolve) => {
       socket.once('close', () => {
@@ -139,7 +152,7 @@ class Connection implements QmpClient {
     readLines(socket, (line) => this.receive(line));
   }
 
-  /** The greeting; it may have come in the same read as the connection. */
+  /** Waits for the greeting, which may already have arrived right after connecting. */
   greeted(timeout: number, signal?: AbortSignal): Promise<QmpGreeting> {
     if (this.early) return Promise.resolve(this.early);
     const greeting = new Promise<QmpGreeting>((resolve, reject) => {
@@ -189,7 +202,7 @@ class Connection implements QmpClient {
     try {
       message = JSON.parse(line) as Message;
     } catch (cause) {
-      // What follows cannot be trusted either.
+      // Close the connection, because the rest of the stream cannot be trusted either.
       this.socket.destroy(new Error(`not JSON from QEMU: ${line.slice(0, 100)}`, { cause }));
       return;
     }
@@ -211,7 +224,8 @@ class Connection implements QmpClient {
   }
 
   private answer(message: Message): void {
-    // An answer without id can only be to text that QEMU could not parse; an unknown id was given up by its caller.
+    // Ignore unmatched responses. A response has no ID if QEMU could not parse the request, and an unknown ID
+    // if the caller has stopped waiting.
     const waiter = message.id === undefined ? undefined : this.waiting.get(message.id);
     if (!waiter) return;
     if (message.error) waiter.reject(new QmpError(waiter.command, message.error.class, message.error.desc));
@@ -232,8 +246,9 @@ class Connection implements QmpClient {
 }
 
 /**
- * A promise that resolves at the next event of that name, after `within` ms, or when the signal aborts: for a look at
- * something whose progress comes with no event. Begin before the look; `cancel` when it has shown enough.
+ * Waits for the next matching event, for `timeoutMs` to elapse or for the signal to abort, whichever comes
+ * first. Used between polls of an operation that emits no progress events. Call this before polling so that
+ * no event is missed, and call `cancel` if no further wait is needed.
  */
 export function nextEvent(
   qmp: QmpClient,
@@ -260,7 +275,7 @@ export function nextEvent(
   return { happened, cancel };
 }
 
-/** JSON.stringify, which knows no bigint (JSON.rawJSON would, from Node.js 22 on). */
+/** Like `JSON.stringify`, but supports bigint. `JSON.rawJSON` could do this but requires Node.js 22. */
 export function jsonText(value: JsonValue | undefined): string {
   if (typeof value === 'bigint') return String(value);
   if (Array.isArray(value)) return `[${value.map(jsonText).join(',')}]`;
@@ -269,7 +284,7 @@ export function jsonText(value: JsonValue | undefined): string {
   return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${jsonText(member)}`).join(',')}}`;
 }
 
-/** `promise`, or a RyokanError 'failed' after `timeout` ms or when `signal` aborts. */
+/** Returns the result of `promise`, or rejects with 'failed' after `timeout` ms or when `signal` aborts. */
 export function limited<T>(
   promise: Promise<T>,
   limit: { readonly timeout: number; readonly signal?: AbortSignal },

@@ -1,6 +1,6 @@
 /**
- * A Unix socket that carries one JSON document a line, as QMP and the guest agent do.
- * Finding the socket of a QEMU that is just starting is here too: it watches the folder instead of polling.
+ * Helpers for Unix sockets that carry one JSON document per line, as QMP and the guest agent do. Can also
+ * wait for the socket of a starting QEMU, by watching its directory instead of polling.
  */
 
 import { type FSWatcher, watch } from 'node:fs';
@@ -12,26 +12,39 @@ import { msg } from '@ryokan/api/text.ts';
 import { guarded } from '../../../host/unexpected-errors.ts';
 
 export interface ConnectOptions {
-  /** Milliseconds for the connection, waiting for the socket included. */
+  /** Connection timeout in ms, including the wait for the socket to appear. */
   readonly timeout: number;
-  /** Wait until the socket file exists and somebody listens on it; otherwise a missing socket is an error at once. */
+  /**
+   * If true, waits until the socket exists and is listening. Otherwise a missing socket is an immediate
+   * error.
+   */
   readonly waitForSocket?: boolean;
   readonly signal?: AbortSignal;
 }
 
-/** Errors of connect(2) that mean "not yet" while a program is starting: no file, or bound but not listening. */
+/**
+ * connect(2) errors that are expected while the server is starting, when the socket file is missing or is
+ * bound but not yet listening.
+ */
 const notYet = new Set(['ENOENT', 'ECONNREFUSED']);
 
-/** QEMU and the agent serve one client and let very few wait in the socket's queue; this says that it is full. */
+/**
+ * Error for a full listen backlog. QEMU and the agent serve one client at a time and have a very short
+ * backlog.
+ */
 const queueFull = 'EAGAIN';
 
 /**
- * How long to wait without a file system event before another try, in ms. Between bind and listen, and over a stale
- * socket file, no event comes; QEMU is between the two for microseconds, so the first tries are close together.
+ * Delays between connection attempts when no file system event arrives. There is no event between bind and
+ * listen, or when a stale socket file exists. The gap between bind and listen lasts only microseconds, so the
+ * first delays are short.
  */
 const retryDelays = [1, 2, 5, 10, 25, 50, 100];
 
-/** Connects to a Unix socket. Rejects with RyokanError 'unavailable' (nobody there) or 'failed' (no rights, aborted). */
+/**
+ * Connects to a Unix socket. Rejects with 'unavailable' if nothing is listening, or with 'failed' for other
+ * errors such as denied permission or an abort.
+ */
 export async function connectUnix(path: string, options: ConnectOptions): Promise<Socket> {
   const deadline = Date.now() + options.timeout;
   const change = watchFile(path, options.waitForSocket ?? false);
@@ -85,13 +98,16 @@ function connectOnce(path: string): Promise<Socket> {
   });
 }
 
-/** Waits; with `watching` it wakes up early when an entry called like `path` appears or changes in its folder. */
+/**
+ * Returns a waiter whose `next` sleeps for the given time. If `watching` is true, it wakes up early when
+ * `path` is created or changed.
+ */
 function watchFile(
   path: string,
   watching: boolean,
 ): { next(ms: number, signal?: AbortSignal): Promise<void>; close(): void } {
   let wake: (() => void) | undefined;
-  // Something happened while nobody waited: the next wait is over at once.
+  // Set if an event arrived between waits, so that the next wait returns immediately.
   let missed = false;
   let watcher: FSWatcher | undefined;
   try {
@@ -102,10 +118,10 @@ function watchFile(
         wake?.();
       });
     }
-    // Out of inotify watches, or the folder went away: the timer alone goes on.
+    // If inotify runs out of watches or the directory is removed, fall back to the timer.
     watcher?.on('error', () => watcher?.close());
   } catch {
-    // The same: without a watch the retry delays still find the socket.
+    // Fall back to the timer here too. The retries find the socket even without a watch.
   }
   return {
     next: (ms, signal) =>
@@ -125,15 +141,19 @@ function watchFile(
   };
 }
 
-/** A line longer than this is no answer of QEMU but a runaway peer: 64 MiB (guest-file-read returns up to 48 MiB). */
+/**
+ * Maximum line length (64 MiB), to protect against a runaway peer. The largest legitimate response is from
+ * guest-file-read, which returns up to 48 MiB.
+ */
 const longestLine = 64 * 1024 * 1024;
 
 /**
- * Calls `onLine` for each line that arrives on the socket. Bytes of a line are joined once, at its end: a large answer
- * arrives in many pieces.
+ * Calls `onLine` for each line received on the socket. A large response arrives in many chunks, so they are
+ * concatenated only once, at the end of the line.
  */
 export function readLines(socket: Readable, onLine: (line: string) => void): void {
-  // What a guest or a broken peer makes of a line ends this connection, not the process that has all the others.
+  // If a line from a guest or a broken peer makes the handler throw, close only this connection instead of
+  // crashing the process.
   const take = guarded('a line of QEMU or of a guest', onLine, () => socket.destroy());
   let pieces: Buffer[] = [];
   let length = 0;

@@ -1,6 +1,6 @@
 /**
- * The migration of a running QEMU: into a volume (saved-state/) or to another node (guests/migration/). See the QMP
- * reference, section "Migration".
+ * Controls the migration of a running QEMU, either into a volume (saved-state/) or to another node
+ * (guests/migration/). See "Migration" in the QMP reference.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -8,7 +8,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { nextEvent, type QmpClient } from './client.ts';
 
-/** As query-migrate reports it; memory in bytes, times in ms. */
+/** The result of `query-migrate`. Memory sizes are in bytes and times in ms. */
 export interface Migration {
   readonly status?: string;
   readonly downtime?: number;
@@ -16,16 +16,23 @@ export interface Migration {
   readonly 'error-desc'?: string;
 }
 
-/** Looks at the progress at least this often (ms): it comes with no event. */
+/** Maximum interval between progress queries. QEMU emits no events for migration progress. */
 const lookEvery = 250;
-/** Bytes a second: QEMU's own limit is made for the networks of 2010. */
+/**
+ * Effectively unlimited bandwidth, in bytes per second. QEMU's default limit is far too low for modern
+ * networks.
+ */
 export const noLimit = 2 ** 40;
-/** QEMU writes out what it holds before it stops: a slow storage takes its time (ms). */
+/**
+ * QMP timeout in ms for `stop`. QEMU flushes pending writes first, which can take a long time on slow
+ * storage.
+ */
 const stopPatience = { timeout: 600_000 };
 
 /**
- * Without KVM a guest must not run while its memory is copied: QEMU 7.2 misses some of what an emulated CPU writes
- * meanwhile, and the guest's kernel falls over the mixture when it is loaded (seen with 2 CPUs, not with a stopped guest).
+ * Pauses a VM that runs without KVM before its memory is copied. QEMU 7.2 misses some writes by emulated CPUs
+ * during the copy, and the guest kernel crashes when the inconsistent memory is loaded. This occurs with a
+ * running 2-CPU guest but not with a paused one.
  */
 export async function stopEmulated(qmp: QmpClient, task: TaskContext): Promise<void> {
   const { enabled } = await qmp.execute<{ enabled: boolean }>('query-kvm');
@@ -34,7 +41,10 @@ export async function stopEmulated(qmp: QmpClient, task: TaskContext): Promise<v
   await qmp.execute('stop', {}, stopPatience);
 }
 
-/** Waits for a status of the migration. Rejects with QEMU's reason when it ends otherwise. */
+/**
+ * Waits until the migration reaches the given status. Rejects with QEMU's error if the migration ends in any
+ * other status.
+ */
 export async function untilStatus(
   qmp: QmpClient,
   wanted: string,
@@ -59,7 +69,7 @@ const reasonOf = (now: Migration): AnyText =>
 const isOver = (status: string | undefined): boolean =>
   status === 'failed' || status === 'cancelled' || status === 'completed';
 
-/** Ends a migration wherever it is. Safe to repeat. */
+/** Cancels a migration in any state and waits for it to end. Idempotent. */
 export async function endMigration(qmp: QmpClient): Promise<void> {
   for (let status = await statusOf(qmp); isUnderWay(status); status = await statusOf(qmp)) {
     const changed = nextEvent(qmp, 'MIGRATION', lookEvery);
@@ -68,17 +78,20 @@ export async function endMigration(qmp: QmpClient): Promise<void> {
   }
 }
 
-/** What query-status says of a guest. */
+/** The result of `query-status`. */
 export interface RunState {
   readonly status: string;
   readonly running: boolean;
 }
 
-/** How long QEMU may take to put a migration away that has ended (ms), and how often it is asked meanwhile. */
+/** Timeout and poll interval for QEMU's cleanup after a migration has ended. */
 const putAwayPatience = 30_000;
 const putAwayEvery = 10;
 
-/** The state of the guest, when the migration has ended for QEMU's own threads too: before, it refuses to go on. */
+/**
+ * Returns the run state once QEMU's own threads have finished the migration. Until then, QEMU refuses to
+ * resume the VM.
+ */
 export async function settledStatus(qmp: QmpClient): Promise<RunState> {
   for (const deadline = Date.now() + putAwayPatience; ; await sleep(putAwayEvery)) {
     const state = await qmp.execute<RunState>('query-status');

@@ -1,6 +1,7 @@
 /**
- * Ports and USB devices of this machine that a guest is given: QEMU opens them without rights of its own, so they go to
- * the guests' user. `udev` gives them back to root when the device is plugged in again. Disks: guests/qemu/command-line/host-drive.ts.
+ * Grants a VM access to host ports and USB devices. QEMU is unprivileged, so the device nodes are chowned to
+ * the account that VMs run as. udev resets the owner to root when a device is plugged in again. See
+ * guests/qemu/command-line/host-drive.ts for disks.
  */
 
 import { chownSync } from 'node:fs';
@@ -15,7 +16,7 @@ import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
 import type { GuestStart } from '../lifecycle/start-host.ts';
 
-/** Gives `path` to the guests' user. Throws 'failed' when there is nothing. */
+/** Makes the account that VMs run as the owner of `path`. Throws 'failed' if the path does not exist. */
 export type GrantAccess = (path: string) => void;
 
 export const grantAccessTo =
@@ -32,7 +33,7 @@ export const grantAccessTo =
     }
   };
 
-/** Part of a start: serial and parallel ports, and the node's generator of random numbers. */
+/** Grants access to serial ports, parallel ports and the host's hardware RNG. Runs during VM start. */
 export function grantPortAccess(
   { config, user }: GuestStart,
   lend: GrantAccess = grantAccessTo(user.uid),
@@ -46,7 +47,7 @@ export function grantPortAccess(
   return {};
 }
 
-/** Says in an error which key of the configuration is meant. */
+/** Runs `work` and prefixes any error with the config key. */
 function naming<T>(key: string, work: () => T): T {
   try {
     return work();
@@ -59,8 +60,8 @@ function naming<T>(key: string, work: () => T): T {
 }
 
 /**
- * The USB device that `1234:5678` or `1-2.3` means. False when none is plugged in: QEMU then waits for one. `sys` is
- * another root of that tree for tests.
+ * Grants access to the USB devices that match `1234:5678` or `1-2.3`. Returns false if none is plugged in, in
+ * which case QEMU waits for one. Tests override the sysfs root with `sys`.
  */
 export function grantUsbAccess(key: string, device: string, lend: GrantAccess, sys = '/sys'): boolean {
   const wanted = device.toLowerCase().replaceAll('0x', '');

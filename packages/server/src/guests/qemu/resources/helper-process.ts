@@ -1,33 +1,36 @@
 /**
- * Programs beside a guest's QEMU, each behind a socket: its TPM, its shared directories. They are started in
- * helper-start.ts.
+ * Manages helper processes that serve a VM's QEMU over a socket, such as swtpm and virtiofsd. See
+ * helper-start.ts for how they are started.
  */
 import { existsSync } from 'node:fs';
 import { removeFiles } from '../../../host/files.ts';
 import { readPidFile } from '../../../host/process/pidfile.ts';
 import { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
 
-/** By which a helper is found. */
+/** Files that identify a helper process. */
 export interface HelperFiles {
   readonly socket: string;
   readonly pidFile: string;
 }
 
 /**
- * The sign of life of a helper, a FIFO: the program holds it open without knowing of it, and its reader is told by
- * the kernel when the program ends, see helper-watch.ts.
+ * Returns the path of the FIFO used to detect a helper's exit. The helper inherits an open descriptor for it,
+ * so the reader gets EOF when the helper exits. See helper-watch.ts.
  */
 export const lifeFile = (socket: string): string => `${socket}-life`;
 
-/** How long one may take to finish its work: after the end of QEMU, and when it is told to end (ms). */
+/** Time that a helper gets to exit on its own after QEMU has exited, and to exit after each signal. */
 const ownEndPatience = 500;
 const toldEndPatience = 3000;
 
-/** Ends a helper whose QEMU has ended, and removes its files. Safe to repeat, and where there never was one. */
+/**
+ * Stops a helper after its QEMU has exited and removes its files. Idempotent, and safe to call if the helper
+ * never existed.
+ */
 export async function endHelper({ socket, pidFile }: HelperFiles): Promise<void> {
   const process = existsSync(pidFile) ? readPidFile(pidFile) : undefined;
   if (process) {
-    // It has noticed the end of QEMU and ends by itself; only one that hangs has to be told.
+    // A helper normally exits on its own when QEMU does. Only a hung one needs a signal.
     for (const signal of [undefined, 'SIGTERM', 'SIGKILL'] as const) {
       if (signal) signalProcess(process, signal);
       if (await waitForExit(process, signal ? toldEndPatience : ownEndPatience)) break;

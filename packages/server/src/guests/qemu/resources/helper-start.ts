@@ -1,4 +1,6 @@
-/** Starting a program that serves a guest's QEMU over a socket; how it ends: helper-process.ts. */
+/**
+ * Starts a helper process that serves a VM's QEMU over a socket. See helper-process.ts for how it is stopped.
+ */
 
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, rmSync } from 'node:fs';
@@ -14,19 +16,19 @@ import type { GuestStart } from '../lifecycle/start-host.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { type HelperFiles, lifeFile } from './helper-process.ts';
 
-/** How long one may take until it listens (ms). */
+/** Timeout for a helper to start listening on its socket. */
 const listenPatience = 5000;
 
 export interface HelperProgram extends HelperFiles {
   readonly program: string;
   readonly args: readonly string[];
-  /** The user that it runs as; root without this. */
+  /** Account to run the helper as. Defaults to root. */
   readonly account?: { readonly uid: number; readonly gid: number };
-  /** What went wrong as the error that the caller wants. */
+  /** Converts a problem description into the error to throw. */
   readonly failure: (problem: AnyText) => RyokanError;
 }
 
-/** Starts it, with its output in the guest's log, and waits until it listens. */
+/** Starts the helper with its output appended to the VM's log, and waits until it is listening. */
 export async function startHelper(
   { services, vmid, context }: Pick<GuestStart, 'services' | 'vmid' | 'context'>,
   { program, args, socket, pidFile, account, failure }: HelperProgram,
@@ -38,7 +40,7 @@ export async function startHelper(
   rmSync(life, { force: true });
   await run('mkfifo', ['-m', '600', life]);
   const output = openSync(log, 'a', 0o640);
-  // For reading too: to open it for writing alone would wait for a reader.
+  // Open read-write, because opening a FIFO write-only blocks until there is a reader.
   const held = openSync(life, 'r+');
   const child = spawn(program, args, {
     detached: true,
@@ -60,7 +62,7 @@ export async function startHelper(
   throw failure(msg('qemu.helperNotStarted')`${program.split('/').at(-1) ?? ''} did not start: ${words}`);
 }
 
-/** False when it ended, or did not listen in time. */
+/** Waits for the socket to appear. Returns false if the helper exits or the timeout expires first. */
 async function untilListening(socket: string, ended: Promise<void>, signal: AbortSignal): Promise<boolean> {
   let over = false;
   void ended.then(() => {

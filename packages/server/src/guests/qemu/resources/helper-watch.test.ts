@@ -17,7 +17,7 @@ afterEach(() => {
   rmSync(root, { recursive: true });
 });
 
-/** A program that holds the FIFO of a helper open. */
+/** Spawns a fake helper that holds its FIFO open. */
 function helper(name: string): ChildProcess {
   const path = join(dataPaths(root).qemuRun, `${name}-life`);
   execFileSync('mkfifo', [path]);

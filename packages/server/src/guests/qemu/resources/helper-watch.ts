@@ -1,4 +1,4 @@
-/** Notices the end of programs that serve a running guest, by their FIFOs (see helper-process.ts). */
+/** Detects the exit of a running VM's helper processes by watching their FIFOs (see helper-process.ts). */
 
 import { closeSync, constants, openSync, readdirSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
@@ -7,8 +7,8 @@ import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 
 /**
- * Calls back with what is wrong and what to do for each helper of a guest that ends, or has ended. Returns the function
- * that ends the watch.
+ * Calls `onEnd` with an actionable message for each of the VM's helpers that exits or has already exited.
+ * Returns a function that stops watching.
  */
 export function watchHelpers(
   { qemuRun }: DataPaths,
@@ -25,10 +25,14 @@ export function watchHelpers(
   };
 }
 
-/** Nobody writes to it: the only thing to read is its end. Returns the function that ends the watch. */
+/**
+ * Calls `onEnd` when the FIFO reaches EOF. No data is ever written to it. Returns a function that stops
+ * watching.
+ */
 function watchFifo(path: string, onEnd: () => void): () => void {
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  // The kernel tells of a last writer that goes, not of one that has gone before.
+  // The kernel signals the reader when the last writer closes the FIFO, but not if that happened before the
+  // reader opened it.
   if (hasEnded(fd)) {
     closeSync(fd);
     const soon = setImmediate(onEnd);
@@ -46,14 +50,14 @@ function hasEnded(fd: number): boolean {
   try {
     return readSync(fd, Buffer.alloc(1)) === 0;
   } catch {
-    // EAGAIN: somebody holds it open.
+    // EAGAIN means that a writer still has the FIFO open.
     return false;
   }
 }
 
 function problemText(helper: string): Text {
   if (helper === 'tpm') {
-    // QEMU gives up when it is to reset a TPM that does not answer.
+    // QEMU exits if it has to reset a TPM that does not respond.
     return msg(
       'qemu.tpmEnded',
     )`tpmstate0: the TPM emulator (swtpm) has ended. The guest has no working TPM and will stop at its next reset. Stop and start the guest; the TPM state is kept`;

@@ -1,4 +1,7 @@
-/** Devices of the node that a guest gets: PCI functions bound to vfio-pci, mediated devices, USB devices by mapping. */
+/**
+ * Prepares host devices for passthrough to a VM. Covers PCI functions bound to vfio-pci, mediated devices and
+ * mapped USB devices.
+ */
 
 import { chownSync, readlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -27,10 +30,12 @@ import type { GuestStart } from '../lifecycle/start-host.ts';
 import { type GrantAccess, grantAccessTo, grantUsbAccess } from './device-ownership.ts';
 import { reservedPci, reservePci } from './pci-reservation.ts';
 
-/** One start at a time chooses among devices. */
+/** Lock that serializes device selection across concurrent VM starts. */
 const choosing = 'pci-devices';
 
-/** Part of a start: what `hostpciN` means here, taken over from the node. */
+/**
+ * Resolves the `hostpciN` keys to devices on this node and takes them over for the VM. Runs during VM start.
+ */
 export async function hostPci(start: GuestStart, host: PciHost = realPciHost): Promise<Partial<QemuHost>> {
   const wanted = qemuHostpciKeys.flatMap((key, index) => {
     const device = optionOf(start.config, key, hostpciFields);
@@ -53,7 +58,7 @@ export async function hostPci(start: GuestStart, host: PciHost = realPciHost): P
   return { pciDevices: resolved, locksMemory: true };
 }
 
-/** Functions that guests have which run now. */
+/** Returns the PCI functions reserved by other running VMs, mapped to their VMIDs. */
 function takenByOthers({ services, vmid }: GuestStart): Map<string, number> {
   const taken = new Map<string, number>();
   for (const other of runningGuests(services.paths)) {
@@ -63,7 +68,10 @@ function takenByOthers({ services, vmid }: GuestStart): Map<string, number> {
   return taken;
 }
 
-/** Each function with the driver that gets it back; a mediated device leaves its parent where it is. */
+/**
+ * Returns each function with the driver to rebind it to on release. A mediated device reserves nothing,
+ * because its parent keeps its driver.
+ */
 function reservationOf(
   { device, addresses }: Omit<Chosen, 'index'>,
   host: PciHost,
@@ -75,7 +83,10 @@ function reservationOf(
   });
 }
 
-/** Full addresses of the functions for one key. A mapping may name several devices: the first free one is taken. */
+/**
+ * Returns the full addresses of the PCI functions for one config key. If a mapping lists several devices, the
+ * first free one is used.
+ */
 function choose(
   { services, vmid }: GuestStart,
   key: string,
@@ -155,7 +166,7 @@ async function take(
   return { functions: addresses };
 }
 
-/** QEMU opens the group's device without any right of its own. */
+/** Changes the owner of the VFIO group device so that the unprivileged QEMU process can open it. */
 function openGroup(group: string, uid: number): void {
   const path = join('/dev/vfio', group);
   try {
@@ -169,7 +180,10 @@ function openGroup(group: string, uid: number): void {
   }
 }
 
-/** Part of a start: the USB devices of the node that the configuration means, by mapping or by themselves. */
+/**
+ * Resolves the USB devices in the config, whether given directly or through a mapping, and grants QEMU access
+ * to them. Runs during VM start.
+ */
 export function hostUsb(
   { services, config, user, context }: GuestStart,
   lend: GrantAccess = grantAccessTo(user.uid),
@@ -191,7 +205,7 @@ export function hostUsb(
   return Object.keys(usbMappings).length === 0 ? {} : { usbMappings };
 }
 
-/** The device that a mapping means on this node. */
+/** Resolves a USB mapping to a device on this node. */
 export function mappedUsb(
   { settings, store }: Pick<GuestServices, 'settings' | 'store'>,
   key: string,

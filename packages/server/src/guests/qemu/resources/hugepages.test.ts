@@ -37,7 +37,8 @@ it('all or nothing: what was taken for one NUMA node goes back when another has 
     [1, 64],
   ]);
   expect(() => takePages(2, needs, sys)).toThrow(/does not support huge pages of 2 MiB/);
-  // Free pages do not grow with this pool, so only the four that were free at first can be given back.
+  // The fake pool's free count does not grow, so only the four pages that were initially free can be
+  // released.
   expect(total()).toBe('34');
 });
 

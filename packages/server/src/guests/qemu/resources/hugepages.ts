@@ -1,6 +1,6 @@
 /**
- * Huge pages for a guest's memory: mounts hugetlbfs and takes as many pages from the kernel as are missing, for the time
- * that the guest runs (Documentation/admin-guide/mm/hugetlbpage.rst).
+ * Provides huge pages for a VM's memory. Mounts hugetlbfs and grows the kernel's pool by the missing number
+ * of pages while the VM runs. See Documentation/admin-guide/mm/hugetlbpage.rst in the kernel.
  */
 
 import {
@@ -27,25 +27,28 @@ import { optionOf } from '../config.ts';
 import type { GuestStart } from '../lifecycle/start-host.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
-/** Size of a page in MiB. */
+/** Page size in MiB. */
 export type PageSize = 2 | 1024;
 
-/** Pages that a guest has taken: of this size, from this NUMA node of the host (undefined: wherever there are some). */
+/**
+ * Pages that were added to the pool for a VM. `node` is the host NUMA node, or undefined if the pages may
+ * come from any node.
+ */
 export interface TakenPages {
   readonly size: PageSize;
   readonly node?: number;
   readonly count: number;
 }
 
-/** Two guests that take pages at the same time would count the same ones. */
+/** Lock that serializes allocations. Without it, two VMs starting at once would count the same free pages. */
 const counting = 'hugepages';
 const mountFolder = '/run/ryokan-hugepages';
-/** Where pages of this size are mounted for guests. */
+/** Returns the hugetlbfs mount point for a page size. */
 export const hugepagesFolder = (size: PageSize): string => join(mountFolder, `${size * 1024}kB`);
-/** What statfs(2) says of hugetlbfs. */
+/** File system type that statfs(2) reports for hugetlbfs. */
 const hugetlbfsMagic = 0x958458f6;
 
-/** Part of a start: the pages that the configuration asks for. */
+/** Allocates the huge pages that the config requests. Runs during VM start. */
 export async function hugepages(start: GuestStart): Promise<Partial<QemuHost>> {
   const { config, services, vmid, context } = start;
   if (config.hugepages === undefined) return {};
@@ -63,7 +66,9 @@ export async function hugepages(start: GuestStart): Promise<Partial<QemuHost>> {
   return { hugepagePaths: { [taken.size]: await mounted(taken.size, start.user) } };
 }
 
-/** MiB by NUMA node of the host; undefined for memory that may come from anywhere. */
+/**
+ * Required memory in MiB per host NUMA node. The key `undefined` is for memory that may come from any node.
+ */
 type Needs = ReadonlyMap<number | undefined, number>;
 
 function memoryByNode({ config }: GuestStart): Needs {
@@ -72,7 +77,7 @@ function memoryByNode({ config }: GuestStart): Needs {
   const nodes = config.numa ? qemuNumaKeys.map((key) => optionOf(config, key, numaFields)) : [];
   for (const node of nodes) {
     if (!node?.memory) continue;
-    // Several nodes of the host: the kernel chooses among them.
+    // If several host nodes are listed, the kernel chooses among them.
     const single = /^\d+$/.test(node.hostnodes ?? '') ? Number(node.hostnodes) : undefined;
     add(single, node.memory);
   }
@@ -80,7 +85,10 @@ function memoryByNode({ config }: GuestStart): Needs {
   return needs;
 }
 
-/** The sizes to try, the best one first. Throws when the memory is no multiple of a page. */
+/**
+ * Returns the page sizes to try, in order of preference. Throws if the memory size is not a multiple of any
+ * of them.
+ */
 export function wantedSizes(option: 'any' | '2' | '1024', needs: Needs): PageSize[] {
   const sizes: PageSize[] = option === 'any' ? [1024, 2] : [option === '1024' ? 1024 : 2];
   const fitting = sizes.filter((size) => [...needs.values()].every((mib) => mib % size === 0));
@@ -107,7 +115,10 @@ function takeAny(sizes: readonly PageSize[], needs: Needs): { size: PageSize; ad
   throw last;
 }
 
-/** Takes what is missing; all or nothing. `sys` is another root of /sys for tests. */
+/**
+ * Allocates the missing pages, and rolls back if it cannot get all of them. Tests override the sysfs root
+ * with `sys`.
+ */
 export function takePages(size: PageSize, needs: Needs, sys = '/sys'): TakenPages[] {
   const added: TakenPages[] = [];
   try {
@@ -152,7 +163,7 @@ function takeFrom(size: PageSize, node: number | undefined, wanted: number, sys:
   );
 }
 
-/** Gives pages back, as far as nobody else has begun to use them. */
+/** Returns pages to the kernel, except for those that others have started to use. */
 export function releasePages(pages: readonly TakenPages[], sys = '/sys'): void {
   for (const { size, node, count } of pages) {
     const folder = poolFolder(size, node, sys);
@@ -163,7 +174,9 @@ export function releasePages(pages: readonly TakenPages[], sys = '/sys'): void {
   }
 }
 
-/** Gives back what the guest has taken, unless it is to keep it for its next start. Safe to repeat. */
+/**
+ * Releases the pages allocated for a VM, unless `keephugepages` retains them for the next start. Idempotent.
+ */
 export function releaseHugepages(paths: DataPaths, vmid: number): void {
   const file = qemuRunPaths(paths, vmid).hugepages;
   const text = readTextIfPresent(file);
@@ -172,7 +185,10 @@ export function releaseHugepages(paths: DataPaths, vmid: number): void {
   releasePages(JSON.parse(text) as TakenPages[]);
 }
 
-/** Files of the node's or of one NUMA node's pool; only the first has `resv_hugepages`. */
+/**
+ * Returns the sysfs directory of the system-wide pool or of one NUMA node's pool. Only the system-wide pool
+ * has `resv_hugepages`.
+ */
 function poolFolder(size: PageSize, node: number | undefined, sys: string): string {
   const name = `hugepages-${size * 1024}kB`;
   return node === undefined
@@ -185,11 +201,11 @@ function read(folder: string, file: string): number {
   return existsSync(path) ? Number(readFileSync(path, 'utf8').trim()) : 0;
 }
 
-/** The folder where pages of a size are mounted, for the guests' user. */
+/** Mounts hugetlbfs for a page size if necessary, makes `user` its owner and returns the mount point. */
 async function mounted(size: PageSize, user: GuestStart['user']): Promise<string> {
   const folder = hugepagesFolder(size);
   mkdirSync(folder, { recursive: true });
-  // The node's umask keeps others out of what it makes; QEMU has to pass through here.
+  // The daemon's umask denies access to other users, but QEMU must be able to traverse this directory.
   chmodSync(mountFolder, 0o755);
   if (statfsSync(folder).type !== hugetlbfsMagic)
     await run('mount', ['-t', 'hugetlbfs', '-o', `pagesize=${size}M`, 'ryokan', folder]);

@@ -1,4 +1,4 @@
-/** The firewall of a guest's network devices: which of them it holds for, and when. */
+/** Applies firewall rules to a VM's network devices at start and during hotplug. */
 
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -10,7 +10,10 @@ import { tapNameOf } from './net-device-tap.ts';
 
 type Properties = Readonly<Record<string, unknown>>;
 
-/** The network device as the firewall knows it; undefined without `firewall=1` or without a bridge. */
+/**
+ * Returns the firewall's description of a network device, or undefined unless the device has `firewall=1` and
+ * a bridge.
+ */
 function firewallNetDevice(vmid: number, key: string, properties: Properties): FirewallNetDevice | undefined {
   const text = properties[key];
   if (typeof text !== 'string') return undefined;
@@ -25,15 +28,17 @@ function firewallNetDevice(vmid: number, key: string, properties: Properties): F
   };
 }
 
-/** Addresses that cloud-init gives the network device: `ip=192.0.2.5/24,gw=…,ip6=2001:db8::5/64`. */
+/**
+ * Extracts the static addresses from a cloud-init value such as `ip=192.0.2.5/24,gw=…,ip6=2001:db8::5/64`.
+ */
 function givenAddresses(ipconfig: unknown): string[] {
   if (typeof ipconfig !== 'string') return [];
   return [...ipconfig.matchAll(/(?:^|,)ip6?=([^,/]+)\//g)].map(([, address = '']) => address);
 }
 
 /**
- * Protects the network devices of a guest that starts, before their taps are made. Rejects when their rules cannot be
- * loaded.
+ * Loads the firewall rules for the network devices of a starting VM. Must run before their tap devices are
+ * created. Rejects if the rules cannot be loaded.
  */
 export async function protectNetDevices(start: {
   readonly services: GuestServices;
@@ -46,7 +51,10 @@ export async function protectNetDevices(start: {
   return {};
 }
 
-/** Protects one network device of a running guest with this value, or leaves it alone; before its tap is made. */
+/**
+ * Enables or disables the firewall for one network device of a running VM according to its config value
+ * `text`. Must run before the tap device is created.
+ */
 export async function protectNetDevice(
   guest: { readonly services: GuestServices; readonly vmid: number; readonly properties: Properties },
   key: string,

@@ -1,6 +1,6 @@
 /**
- * The node's end of a guest's network device: made at the start and when a network device is plugged in, changed while
- * it runs.
+ * Manages the host-side tap device of a VM's network device. The tap is created at start or on hotplug and
+ * can be reconfigured while the VM runs.
  */
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
@@ -10,7 +10,7 @@ import { canUseVhost } from '../../../network/vhost.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import type { ResolvedTap } from '../command-line/host-input.ts';
 
-/** The guest of a network device. */
+/** The VM that a tap device belongs to. */
 export interface TapGuest {
   readonly services: GuestServices;
   readonly vmid: number;
@@ -19,9 +19,11 @@ export interface TapGuest {
 }
 
 /**
- * Makes the tap of a network device, `key` is `net0`, `text` its value in the configuration. Undefined for user
- * networking. The network device's firewall has to be in place before (net-device-firewall.ts). Rejects as
- * createTap does. Removed by removeCardTap, and by cleanUpAfter when the guest has ended.
+ * Creates the tap for the network device `key` (such as `net0`) with the config value `text`. Returns
+ * undefined for user-mode networking. The device's firewall rules must already be loaded
+ * (net-device-firewall.ts). Rejects with the errors of `createTap`.
+ *
+ * The tap is removed by `removeVmTap`, or by `cleanUpAfter` when the VM exits.
  */
 export async function makeTap(
   { services, vmid, user }: TapGuest,
@@ -41,14 +43,14 @@ export async function makeTap(
   return { ifname, vhost: canUseVhost(user), bridgeMtu: deviceMtu(netDevice.bridge) };
 }
 
-/** Carries a new value of a network device over to its tap while the guest runs: bridge, tag, trunks, rate. */
+/** Applies the bridge, tag, trunks and rate of a new config value to the tap of a running VM. */
 export async function changeTap({ vmid }: Pick<TapGuest, 'vmid'>, key: string, text: string): Promise<void> {
   const netDevice = parsePropertyString(qemuNetFields, text);
   if (netDevice.bridge !== undefined)
     await configureTap(tapNameOf(vmid, key), settingsOf(netDevice, netDevice.bridge));
 }
 
-/** Removes the tap of a network device that was unplugged; no error when there is none. */
+/** Removes the tap of an unplugged network device. Does nothing if the tap does not exist. */
 export async function removeGuestTap(
   { services, vmid }: Pick<TapGuest, 'services' | 'vmid'>,
   key: string,

@@ -1,11 +1,14 @@
-/** Which PCI functions a guest has: kept in a file of the run folder, for the starts of others and for its own end. */
+/**
+ * Records the PCI functions that a VM has reserved in a file in the run directory. The file is read when
+ * other VMs start and when this VM exits.
+ */
 import { rmSync, writeFileSync } from 'node:fs';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { type PciHost, realPciHost, restoreDriver } from '../../../host/hardware/pci-binding.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
-/** By address: the driver of the node that gets it back, or none. */
+/** Maps each PCI address to the host driver to rebind on release, or to null if there is none. */
 export type PciReservation = Readonly<Record<string, string | null>>;
 
 export function reservePci(paths: DataPaths, vmid: number, reservation: PciReservation): void {
@@ -16,14 +19,17 @@ export function reservedPci(paths: DataPaths, vmid: number): PciReservation {
   return JSON.parse(readTextIfPresent(qemuRunPaths(paths, vmid).hostpci) ?? '{}') as PciReservation;
 }
 
-/** Gives everything back to the drivers that had it before. Safe to repeat, and for guests without any. */
+/**
+ * Rebinds the VM's PCI functions to their previous drivers. Idempotent, and safe to call for a VM without a
+ * reservation.
+ */
 export function releasePci(paths: DataPaths, vmid: number, host: PciHost = realPciHost): void {
   for (const [address, driver] of Object.entries(reservedPci(paths, vmid))) {
     if (driver === null) continue;
     try {
       restoreDriver(address, driver, host);
     } catch {
-      // The kernel refuses: it stays with vfio-pci, which the next start takes as it is.
+      // If the kernel refuses, the function stays bound to vfio-pci, which is fine for the next start.
     }
   }
   rmSync(qemuRunPaths(paths, vmid).hostpci, { force: true });

@@ -1,11 +1,14 @@
-/** The swtpm process of a guest: is it there, and how it ends. It is started in tpm.ts. */
+/** Stops the swtpm process of a VM. See tpm.ts for how it is started. */
 import type { DataPaths } from '../../../host/paths.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { endHelper } from './helper-process.ts';
 
 export const swtpmProgram = '/usr/bin/swtpm';
 
-/** Ends the TPM of a guest whose QEMU has ended, and removes its files. Safe to repeat, and for guests without one. */
+/**
+ * Stops swtpm after the VM's QEMU has exited and removes its files. Idempotent, and safe to call for a VM
+ * without a TPM.
+ */
 export async function endTpm(paths: DataPaths, vmid: number): Promise<void> {
   const { tpm: socket, tpmPid: pidFile } = qemuRunPaths(paths, vmid);
   await endHelper({ socket, pidFile });

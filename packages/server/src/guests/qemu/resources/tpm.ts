@@ -1,6 +1,7 @@
 /**
- * The TPM of a guest: swtpm, one process for each start, as the guests' user. Its state is the volume tpmstate0 (swtpm's
- * linear file format), so that it stays through restarts; QEMU reaches it by a socket in the run folder.
+ * Runs a VM's TPM emulator. Each start launches one swtpm process as the account that VMs run as. The TPM
+ * state persists across restarts in the tpmstate0 volume, in swtpm's linear file format. QEMU connects
+ * through a socket in the run directory.
  */
 
 import {
@@ -29,12 +30,12 @@ import { startHelper } from './helper-start.ts';
 import { swtpmProgram } from './tpm-process.ts';
 
 const setupProgram = '/usr/bin/swtpm_setup';
-/** How long making a new state may take (ms); 1.5 s on an idle machine. */
+/** Timeout for initializing a new TPM state, which takes 1.5 s on an idle machine. */
 const manufacturePatience = 60_000;
-/** What a volume begins with that swtpm has written to: SWTPM_NVSTORE_LINEAR_MAGIC, little-endian. */
+/** Magic bytes at the start of an initialized state volume (SWTPM_NVSTORE_LINEAR_MAGIC, little-endian). */
 const stateMagic = 'nilmptws';
 
-/** Starts the TPM that the configuration asks for; a new state volume gets its keys and certificates first. */
+/** Starts swtpm if the VM has a TPM. A new state volume is first initialized with keys and certificates. */
 export async function tpm(start: GuestStart): Promise<Partial<QemuHost>> {
   const { services, vmid, config } = start;
   if (config.tpmstate0 === undefined) return {};
@@ -44,7 +45,7 @@ export async function tpm(start: GuestStart): Promise<Partial<QemuHost>> {
   }
   const state = await statePath(start, config.tpmstate0);
   const version = optionOf(config, 'tpmstate0', tpmstateFields)?.version ?? 'v1.2';
-  // One that comes from another node brings its keys.
+  // An incoming migration brings its own TPM state.
   if (!start.arrives && isNew(state)) await manufacture(start, state, version);
   await launch(start, state, version);
   return { tpmSocket: qemuRunPaths(services.paths, vmid).tpm };
@@ -57,7 +58,7 @@ async function statePath({ services }: GuestStart, text: string): Promise<string
   const { driver, filename } = await services.storage.blockSource(file);
   if ((driver !== 'file' && driver !== 'host_device') || typeof filename !== 'string')
     throw tpmError(`'${file}' is on a storage without local paths; move it to another storage`);
-  // Options of swtpm are separated by commas, and it knows no way to write one.
+  // swtpm separates options with commas and has no way to escape them.
   if (filename.includes(',')) throw tpmError(`its path '${filename}' holds a comma, which swtpm cannot take`);
   return filename;
 }
@@ -73,7 +74,10 @@ function isNew(path: string): boolean {
   }
 }
 
-/** Endorsement key and certificates, as a manufacturer puts them into a TPM. The node's own authority signs them. */
+/**
+ * Provisions a new TPM with an endorsement key and certificates, as a manufacturer would. The node's own CA
+ * signs the certificates.
+ */
 async function manufacture(start: GuestStart, state: string, version: string): Promise<void> {
   const { services, user, context } = start;
   const config = await authority(services.paths);
@@ -91,14 +95,15 @@ async function manufacture(start: GuestStart, state: string, version: string): P
     throw tpmError(`its state could not be made: ${cause.message}`, cause);
   });
   if (volume.isBlockDevice()) return;
-  // swtpm cuts a file to what it needs; a volume keeps its size.
+  // swtpm truncates the file to the size it needs, but a volume must keep its size.
   truncateSync(state, volume.size);
   chownSync(state, user.uid, user.gid);
 }
 
 /**
- * Configuration of swtpm_setup, with a certificate authority below the node's pki folder: that of Debian belongs to
- * another user and to every program of the machine. The authority's keys are made by the first use.
+ * Writes the swtpm_setup config, which uses a CA in the node's pki directory, and returns its path. Debian's
+ * default CA belongs to another user and is shared by all programs on the host. The CA keys are generated on
+ * first use.
  */
 async function authority(paths: DataPaths): Promise<string> {
   const folder = join(paths.pki, 'tpm');
@@ -138,7 +143,7 @@ async function launch(start: GuestStart, state: string, version: string): Promis
     args: [
       ...['socket', ...(version === 'v2.0' ? ['--tpm2'] : [])],
       ...['--tpmstate', `backend-uri=file://${state}`, '--ctrl', `type=unixio,path=${socket},mode=0600`],
-      // It ends with QEMU's connection.
+      // Exit when QEMU closes its connection.
       ...['--terminate', '--log', 'fd=1,level=1,prefix=swtpm'],
     ],
   });

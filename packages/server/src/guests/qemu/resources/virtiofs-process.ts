@@ -1,10 +1,10 @@
-/** The virtiofsd processes of a guest: where they are found, and how they end. They are started in virtiofs.ts. */
+/** Locates and stops the virtiofsd processes of a VM. See virtiofs.ts for how they are started. */
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { endHelper, type HelperFiles } from './helper-process.ts';
 
-/** Where Debian 13 has it, and where Debian 12 (of QEMU's own, older make). */
+/** Paths of virtiofsd on Debian 13, and of the older implementation bundled with QEMU on Debian 12. */
 export const virtiofsdProgram = '/usr/libexec/virtiofsd';
 export const olderVirtiofsdProgram = '/usr/lib/qemu/virtiofsd';
 
@@ -13,7 +13,10 @@ export function virtiofsFiles(paths: DataPaths, vmid: number, key: string): Help
   return { socket, pidFile: `${socket}-pid` };
 }
 
-/** Ends those of a guest whose QEMU has ended, and removes their files. Safe to repeat, and for guests without. */
+/**
+ * Stops the VM's virtiofsd processes after its QEMU has exited and removes their files. Idempotent, and safe
+ * to call for a VM without shares.
+ */
 export async function endVirtiofs(paths: DataPaths, vmid: number): Promise<void> {
   await Promise.all(qemuVirtiofsKeys.map((key) => endHelper(virtiofsFiles(paths, vmid, key))));
 }

@@ -1,6 +1,7 @@
 /**
- * Directories of the node that a guest shares (keys virtiofsN): one virtiofsd for each, as root, because files keep
- * their owners; it locks itself into the directory. QEMU reaches it by a socket in the run folder.
+ * Shares host directories with a VM (virtiofsN keys). Each share has its own virtiofsd, which runs as root to
+ * preserve file ownership and sandboxes itself in the directory. QEMU connects through a socket in the run
+ * directory.
  */
 
 import { chownSync, existsSync } from 'node:fs';
@@ -16,7 +17,7 @@ import type { GuestStart } from '../lifecycle/start-host.ts';
 import { startHelper } from './helper-start.ts';
 import { olderVirtiofsdProgram, virtiofsdProgram, virtiofsFiles } from './virtiofs-process.ts';
 
-/** Part of a start: a server for each shared directory. */
+/** Starts a virtiofsd for each shared directory. Runs during VM start. */
 export async function virtiofs(start: GuestStart): Promise<Partial<QemuHost>> {
   const sockets: Record<string, string> = {};
   for (const key of qemuVirtiofsKeys) {
@@ -49,7 +50,7 @@ async function serve(start: GuestStart, key: string, share: QemuVirtiofs): Promi
   return files.socket;
 }
 
-/** What the mapping means on this node. */
+/** Resolves a directory mapping to its path on this node. */
 async function directory(
   { services }: GuestStart,
   dirid: string,
@@ -70,7 +71,8 @@ function newerArguments(share: QemuVirtiofs, path: string): string[] {
   return [
     `--shared-dir=${path}`,
     `--cache=${share.cache ?? 'auto'}`,
-    // A file system mounted below is another one to the guest too; else inode numbers would meet.
+    // Present nested mounts to the guest as separate file systems, so that their inode numbers do not
+    // collide.
     '--announce-submounts',
     ...(share['direct-io'] ? ['--allow-direct-io'] : []),
     ...(share['expose-acl'] ? ['--posix-acl'] : []),
@@ -78,7 +80,10 @@ function newerArguments(share: QemuVirtiofs, path: string): string[] {
   ];
 }
 
-/** QEMU 7.2's own: it calls `never` `none`, and does not know `metadata`, of which `auto` is the nearest. */
+/**
+ * Returns the arguments for the virtiofsd bundled with QEMU 7.2. It uses `none` for the cache mode `never`,
+ * and lacks `metadata`, for which `auto` is the closest match.
+ */
 function olderArguments(share: QemuVirtiofs, path: string): string[] {
   const cache = { auto: 'auto', always: 'always', metadata: 'auto', never: 'none' }[share.cache ?? 'auto'];
   const options = [

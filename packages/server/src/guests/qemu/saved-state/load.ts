@@ -1,4 +1,4 @@
-/** Bringing a saved state into a QEMU that was started to wait for one. */
+/** Loads a saved state into a QEMU that was started to wait for an incoming migration. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
@@ -7,21 +7,21 @@ import { nextEvent, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { sendState } from './stream.ts';
 
-/** What a start brings back instead of booting. */
+/** A saved state that a start restores instead of booting. */
 export interface StateToLoad {
-  /** Volume with the memory. */
+  /** Volume that holds the saved state. */
   readonly volid: string;
-  /** What the guest had when it was saved. */
+  /** The VM's hardware at the time the state was saved. */
   readonly hardware: Partial<QemuHost>;
 }
 
-/** The saved state that a section of a configuration describes: a snapshot's, or that of a suspended guest. */
+/** Returns the saved state that a config section refers to, either a snapshot's or a suspended VM's. */
 export function stateIn(properties: Readonly<Record<string, string>>): StateToLoad | undefined {
   const { vmstate } = properties;
   return vmstate === undefined ? undefined : { volid: vmstate, hardware: savedHardware(properties) };
 }
 
-/** What a section says about the hardware that its saved state was made on. */
+/** Returns the hardware that a config section recorded for its saved state. */
 export function savedHardware(properties: Readonly<Record<string, string>>): Partial<QemuHost> {
   const { vmstate, runningmachine: machine, runningcpu: cpu, 'running-nets-host-mtu': mtus } = properties;
   const netDevices = (mtus ?? '').split(',').flatMap((text): [string, number][] => {
@@ -36,10 +36,10 @@ export function savedHardware(properties: Readonly<Record<string, string>>): Par
   };
 }
 
-/** Looks at least this often (ms). */
+/** Maximum interval between migration status queries. */
 const lookEvery = 250;
 
-/** Loads the state; the guest is paused afterwards, as it was when it was saved. */
+/** Loads the state. The VM is paused afterward, as it was when the state was saved. */
 export async function loadState(
   services: GuestServices,
   vmid: number,
@@ -70,7 +70,10 @@ export async function loadState(
   context.log(msg('qemu.memoryLoaded')`loaded memory from '${state.volid}'`);
 }
 
-/** QEMU ends by itself when a state does not fit it; the connection does then. */
+/**
+ * Waits for the incoming migration to complete. If the state is incompatible, QEMU exits and the query fails
+ * with a closed connection.
+ */
 async function untilLoaded(qmp: QmpClient, signal: AbortSignal): Promise<void> {
   for (;;) {
     signal.throwIfAborted();

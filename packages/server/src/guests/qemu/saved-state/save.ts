@@ -1,6 +1,6 @@
 /**
- * Saving the memory and device state of a running guest: a migration of QEMU into a volume. The guest goes on until all
- * but the last changes are saved, then it stands still. See the QMP reference, section "Migration".
+ * Saves the memory and device state of a running VM by migrating it into a volume. The VM keeps running until
+ * only the last dirty pages remain, and is then paused. See "Migration" in the QMP reference.
  */
 import { rm } from 'node:fs/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -29,14 +29,20 @@ import {
 import { qemuRunPaths } from '../run-paths.ts';
 import { StateReceiver } from './stream.ts';
 
-/** Milliseconds between two lines of progress in the task's log. */
+/** Interval between progress lines in the task log. */
 const logEvery = 5_000;
-/** How long the guest may stand still for its last changes (ms), as far as QEMU can tell beforehand. */
+/**
+ * Target for the final pause, in which the last dirty pages are saved. QEMU can only estimate this in
+ * advance.
+ */
 const standstill = 100;
-/** Beyond the guest's memory, what is saved of a guest that changes it all the time until it is stopped (bytes). */
+/**
+ * Amount of data beyond the VM's memory size that may be transferred before a VM that keeps dirtying pages is
+ * paused.
+ */
 const patience = 200 * 1024 * 1024;
 
-/** What a guest runs on and what it must find again when its state is loaded. */
+/** The hardware that a VM is running on. It must be identical when the state is loaded. */
 export interface RunningHardware {
   readonly runningmachine: string;
   readonly runningcpu: string;
@@ -69,7 +75,10 @@ export async function runningHardware(
   };
 }
 
-/** The MTU that each VirtIO network device tells the guest: another one, or none, would be another network device. */
+/**
+ * Returns the MTU that each VirtIO network device advertises to the guest. Loading the state with a different
+ * MTU, or with none, would change the device.
+ */
 async function toldMtus(qmp: QmpClient, config: QemuConfig): Promise<string> {
   const present = await deviceIds(qmp);
   const netDevices = qemuNetKeys.filter(
@@ -87,14 +96,14 @@ async function toldMtus(qmp: QmpClient, config: QemuConfig): Promise<string> {
 }
 
 export interface SavedState {
-  /** Resolves when all of it is on disk; the guest may go on before. */
+  /** Resolves when the whole state is on disk. The VM may be resumed before that. */
   readonly onDisk: Promise<void>;
 }
 
 /**
- * Saves the state of the guest into the volume `volid`. `still` runs while the guest stands still with all memory saved
- * and its disks still open; afterwards it stands still (state `postmigrate`) until the caller lets it go on or ends it.
- * The caller has registered endSaving as undo.
+ * Saves the VM's state to the volume `volid`. `onPaused` runs while the VM is paused with all memory saved
+ * and its disks still open. The VM then stays paused in the `postmigrate` state until the caller resumes or
+ * stops it. The caller must have registered `endStateSave` as an undo step.
  */
 export async function saveState(
   services: GuestServices,
@@ -119,7 +128,7 @@ export async function saveState(
     await settledStatus(qmp);
   } catch (error) {
     await receiver.close();
-    // QEMU only says that its socket broke; why is known here.
+    // QEMU reports only a broken socket. The receiver knows the real cause.
     await receiver.done.catch((reason: unknown) => {
       if (reason instanceof RyokanError && reason.code === 'no-space') throw reason;
     });
@@ -142,12 +151,15 @@ async function prepare(qmp: QmpClient): Promise<void> {
   await qmp.execute('migrate-set-parameters', {
     'max-bandwidth': noLimit,
     'downtime-limit': standstill,
-    // A guest that has come from another node still names the key of that way.
+    // A VM that was migrated from another node still has that migration's TLS credentials set.
     'tls-creds': '',
   });
 }
 
-/** Tells how far it is, and stops a guest that changes its memory as fast as it can be saved. */
+/**
+ * Returns a poll callback that reports progress and pauses the VM if it dirties memory faster than the memory
+ * can be saved.
+ */
 function saving(qmp: QmpClient, task: TaskContext): (now: Migration) => Promise<void> {
   let said = Date.now();
   let stopped = false;
@@ -182,7 +194,9 @@ function notSaved(error: unknown): never {
   );
 }
 
-/** Some devices cannot be saved; QEMU names the device only. */
+/**
+ * Adds advice to the error for a device that cannot be migrated. QEMU's own message only names the device.
+ */
 function explained(error: unknown): unknown {
   if (!(error instanceof QmpError) || error.command !== 'migrate') return error;
   return new RyokanError(
@@ -194,7 +208,7 @@ function explained(error: unknown): unknown {
   );
 }
 
-/** Ends the saving of a guest's state wherever it is; with `go` the guest goes on. Safe to repeat. */
+/** Ends a state save at any stage, and resumes the VM if `resume` is true. Idempotent. */
 export async function endSaving(
   services: GuestServices,
   vmid: number,
@@ -204,6 +218,6 @@ export async function endSaving(
   await endMigration(qmp);
   const { running } = await settledStatus(qmp);
   if (go && !running) await qmp.execute('cont');
-  // Of a receiver that was killed.
+  // Remove the socket that a killed receiver may have left behind.
   await rm(qemuRunPaths(services.paths, vmid).state, { force: true });
 }

@@ -1,6 +1,7 @@
 /**
- * QEMU's stream of a guest's state between a socket and a volume. QEMU itself runs without the right to open the volume
- * of a state that is none of its disks, and before version 8.2 could not write into one; so the task copies.
+ * Copies QEMU's state stream between a socket and a volume. The task does the copying because QEMU has no
+ * permission to open a volume that is not one of its disks, and could not migrate to a file before version
+ * 8.2.
  */
 import { chown, type FileHandle, open, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -10,10 +11,10 @@ import type { Owner } from '../../../host/files.ts';
 import { readableSize } from '../../../storage/images/image-names.ts';
 import { connectUnix } from '../qmp/json-socket.ts';
 
-/** Bytes that are read from a volume at a time. */
+/** Size of each read from the volume. */
 const piece = 1024 * 1024;
 
-/** Takes the stream of one QEMU and writes it into a volume. */
+/** Receives the state stream from one QEMU and writes it to a volume. */
 export class StateReceiver {
   readonly #server: Server;
   readonly #done: Promise<void>;
@@ -25,11 +26,12 @@ export class StateReceiver {
     this.#server = server;
     this.#path = path;
     this.#done = this.#receive(file, room);
-    // The waiting code gets the error; QEMU may fail before anything waits.
+    // Avoid an unhandled rejection if QEMU fails before anything awaits `done`. Callers still receive the
+    // error.
     this.#done.catch(() => {});
   }
 
-  /** Listens on `socketPath` for QEMU, which runs as `user`; `room` is the size of the volume in bytes. */
+  /** Listens on `socketPath` for QEMU, which runs as `user`. `capacityBytes` is the size of the volume. */
   static async open(
     socketPath: string,
     user: Owner,
@@ -52,17 +54,17 @@ export class StateReceiver {
     return new StateReceiver(server, socketPath, file, room);
   }
 
-  /** Bytes that are written. */
+  /** Number of bytes written so far. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Resolves when QEMU has ended the stream and all of it is on disk. Rejects when it could not be written. */
+  /** Resolves when QEMU has closed the stream and all data is on disk. Rejects if a write fails. */
   get done(): Promise<void> {
     return this.#done;
   }
 
-  /** Ends it, wherever it is: QEMU's saving fails then. */
+  /** Closes the receiver at any stage, which makes a save in progress fail. */
   async close(): Promise<void> {
     this.#server.close();
     this.#socket?.destroy();
@@ -87,7 +89,7 @@ export class StateReceiver {
     }
   }
 
-  /** The first that connects is QEMU; nobody else is let in. */
+  /** Accepts the first connection, which is QEMU's, and then stops listening. */
   #connection(): Promise<Socket> {
     return new Promise((resolve, reject) => {
       this.#server.once('connection', (socket) => {
@@ -122,7 +124,10 @@ function writeError(error: unknown): unknown {
     : error;
 }
 
-/** Sends a saved state to a QEMU that listens on `socketPath`. Resolves when QEMU has read what it wants. */
+/**
+ * Sends a saved state to a QEMU that listens on `socketPath`. Resolves when QEMU has read all the data it
+ * needs.
+ */
 export async function sendState(volumePath: string, socketPath: string, signal: AbortSignal): Promise<void> {
   const file = await open(volumePath, 'r');
   try {
@@ -137,7 +142,10 @@ export async function sendState(volumePath: string, socketPath: string, signal: 
   }
 }
 
-/** The volume is larger than the state: QEMU knows where it ends, and closes there. */
+/**
+ * Streams the volume to the socket. The volume is larger than the state, so QEMU closes the socket when it
+ * reaches the end of the state.
+ */
 async function pump(file: FileHandle, socket: Socket, signal: AbortSignal): Promise<void> {
   let closed = false;
   const ended = new Promise<void>((resolve) => socket.once('close', () => resolve()));

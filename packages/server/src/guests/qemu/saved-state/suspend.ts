@@ -1,4 +1,7 @@
-/** Suspending a guest to disk: its memory is saved, then QEMU ends. A start brings it back, see wake.ts. */
+/**
+ * Suspends a VM to disk by saving its state and then stopping QEMU. The next start restores the state. See
+ * wake.ts.
+ */
 
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -42,7 +45,7 @@ export async function suspendToDisk(
       await onDisk;
     });
     task.signal.throwIfAborted();
-    // From here on the guest is asleep: whatever happens, it goes on from the saved memory.
+    // This is the commit point. From here on, the VM always resumes from the saved state.
     await changeFile(services, vmid, task.user, (file) => ({
       ...file,
       properties: { ...file.properties, lock: 'suspended' },
@@ -52,7 +55,10 @@ export async function suspendToDisk(
   });
 }
 
-/** Undo: ends what is left of a guest that is asleep; one that is not goes on. Safe to repeat. */
+/**
+ * Undo step for an interrupted suspend. If the suspend was committed, stops the remaining QEMU process.
+ * Otherwise aborts the save and restores the VM's previous run state. Idempotent.
+ */
 export async function settleSuspend(
   services: GuestServices,
   vmid: number,
@@ -79,7 +85,7 @@ export async function settleSuspend(
   });
 }
 
-/** `2026-01-31`, in the node's own time. */
+/** Returns the current date in the node's time zone, such as `2026-01-31`. */
 function today(): string {
   const now = new Date();
   const two = (number: number) => String(number).padStart(2, '0');

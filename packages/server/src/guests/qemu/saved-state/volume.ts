@@ -1,4 +1,4 @@
-/** The volume that keeps the memory of a guest: where it is made, its name and its size. */
+/** Chooses the storage, name and size of the volume that holds a VM's saved state. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -15,15 +15,19 @@ import { volumeName } from '../volume-name.ts';
 
 const mib = 1024 * 1024;
 
-/** Names that are tried for a volume. */
+/** Maximum number of volume names to try. */
 const mostNames = 20;
 
-/** Bytes for a guest's memory: pages that change while it is saved are saved again, and devices have state too. */
+/**
+ * Returns the volume size in bytes for `memory` MiB. The extra space is for device state and for pages that
+ * are saved again after being dirtied.
+ */
 export const stateBytes = (memory: number): number => (2 * memory + 500) * mib;
 
 /**
- * The storage for saved memory: `wanted`, else the guest's key vmstatestorage, else one that holds disks of the guest,
- * a shared one first, else `local`. Rejects with 'unsupported' when the storage that was named cannot hold it.
+ * Chooses the storage for a saved state. In order of preference, this is `wanted`, the VM's `vmstatestorage`,
+ * a storage that holds one of its disks (shared ones first), or `local`. Rejects with 'unsupported' if an
+ * explicitly chosen storage cannot hold the state.
  */
 export async function stateStorage(
   services: GuestServices,
@@ -62,7 +66,7 @@ function diskStorages(properties: ConfigProperties): string[] {
     .map((drive) => parseVolumeId(drive.file).storage);
 }
 
-/** What keeps a storage from holding saved memory: a raw volume with a local path. */
+/** Returns the reason why a storage cannot hold a saved state, which needs a raw volume with a local path. */
 async function unfit(services: GuestServices, storage: string): Promise<Error | undefined> {
   try {
     services.storage.demandContent(storage, 'images');
@@ -78,13 +82,13 @@ async function unfit(services: GuestServices, storage: string): Promise<Error | 
 }
 
 export interface StateVolumeRequest {
-  /** What the state is for, a part of its name: the snapshot's name, or `suspend-2026-01-31`. */
+  /** Becomes part of the volume name. Either the snapshot name or a string such as `suspend-2026-01-31`. */
   readonly purpose: string;
   readonly storage: string;
   readonly onPlaced: (volid: string) => void;
 }
 
-/** Makes the volume and returns its id. */
+/** Creates the state volume and returns its ID. */
 export async function makeStateVolume(
   services: GuestServices,
   vmid: number,
@@ -110,7 +114,10 @@ export async function makeStateVolume(
   return volid;
 }
 
-/** Memory that could not be removed when its guest woke up keeps its name. */
+/**
+ * Allocates the volume, adding a numeric suffix if the name is taken. This happens if an earlier state volume
+ * could not be removed on resume.
+ */
 async function underFreeName(name: string, allocate: (name: string) => Promise<string>): Promise<string> {
   for (let number = 1; ; number++) {
     try {
@@ -122,7 +129,7 @@ async function underFreeName(name: string, allocate: (name: string) => Promise<s
   }
 }
 
-/** Removes a volume with saved memory; no error when it is gone. */
+/** Removes a state volume. Does nothing if it does not exist. */
 export async function removeState(
   services: GuestServices,
   volid: string,

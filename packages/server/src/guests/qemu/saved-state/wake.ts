@@ -1,4 +1,4 @@
-/** A guest whose memory was saved to disk, and its way back. */
+/** Resumes a VM that was suspended to disk. */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -15,25 +15,28 @@ import type { QmpClient } from '../qmp/client.ts';
 import { type StateToLoad, stateIn } from './load.ts';
 import { removeState } from './volume.ts';
 
-/** The guest was suspended to disk: it does not run, and its configuration says where its memory is. */
+/**
+ * Returns true if the VM is suspended to disk, meaning that it is stopped and its config refers to a saved
+ * state.
+ */
 export const isSuspended = (properties: ConfigProperties): boolean =>
   properties.lock === 'suspended' && properties.vmstate !== undefined;
 
-/** The memory of a suspended guest; undefined for one that is not. */
+/** Returns the saved state of a suspended VM, or undefined if the VM is not suspended. */
 export function suspendedState(services: GuestServices, vmid: number): StateToLoad | undefined {
   const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
   return isSuspended(properties) ? stateIn(properties) : undefined;
 }
 
-/** The document of a guest that has no saved memory any more. */
+/** Returns the config file with the saved state keys and the lock removed. */
 export function withoutState(file: GuestConfigFile): GuestConfigFile {
   const { vmstate: _volume, runningmachine: _machine, runningcpu: _cpu, ...properties } = file.properties;
   return unlocked({ ...file, properties });
 }
 
 /**
- * Lets a guest go on whose memory has been loaded. Before its first instruction the configuration forgets the memory:
- * loaded a second time, it would not fit the disks.
+ * Resumes a VM whose state has been loaded. The state is removed from the config before the guest runs,
+ * because loading it a second time would be inconsistent with the disks.
  */
 export async function wakeUp(
   services: GuestServices,
@@ -55,7 +58,10 @@ export async function wakeUp(
   );
 }
 
-/** Undo: the configuration says whether the guest was awake already; then it goes on. Safe to repeat. */
+/**
+ * Undo step for an interrupted resume. If the config still refers to the saved state, kills QEMU so that the
+ * VM stays suspended. Otherwise completes the resume. Idempotent.
+ */
 export async function settleWake(
   services: GuestServices,
   vmid: number,

@@ -1,4 +1,4 @@
-/** Which snapshots of a virtual machine's disks are possible now. */
+/** Checks whether a VM's disks currently support snapshots. */
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -11,7 +11,7 @@ import { qemuKind } from '../kind.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { qemuVersion } from '../qemu-facts.ts';
 
-/** Throws 'unsupported', and says which disk is why, when no snapshot of the guest can be taken now. */
+/** Throws 'unsupported' if the VM cannot be snapshotted right now. The error names the responsible disk. */
 export async function demandSnapshots(
   services: GuestServices,
   vmid: number,
@@ -28,10 +28,15 @@ export async function demandSnapshots(
   }
 }
 
-/** The first QEMU that exchanges the file of an image in a thread of its own; before, it aborts now and then. */
+/**
+ * First QEMU major version that can safely replace the file of an image that uses an I/O thread. Earlier
+ * versions occasionally abort.
+ */
 const safeExchange = 9;
 
-/** Why the layers of a disk cannot be changed while its guest runs; undefined when they can. */
+/**
+ * Returns the reason why a disk's backing chain cannot be changed while the VM runs, or undefined if it can.
+ */
 export async function layerProblem(
   { paths }: Pick<GuestServices, 'paths'>,
   key: string,
@@ -44,7 +49,7 @@ export async function layerProblem(
   )`'${key}' has iothread=1 and keeps its snapshots in separate files. QEMU ${version} does not support this combination while the VM is running (QEMU ${safeExchange}.0 does). Shut down the VM, or remove 'iothread' from the disk.`;
 }
 
-/** The answer to the API's question whether the feature `snapshot` is there. */
+/** Implements the API's feature check for `snapshot`. */
 export async function canSnapshot(
   services: GuestServices,
   vmid: number,

@@ -1,6 +1,7 @@
 /**
- * Disks whose snapshots are layers: files of a chain, which a running QEMU has open as one image on top of the other.
- * The storage names and moves the files; QEMU is made to follow here. Depth 0 is the layer that the guest writes to.
+ * Handles disks whose snapshots are layers, meaning files in a backing chain that a running QEMU has open.
+ * The storage driver names and moves the files, and this module updates QEMU's block graph to match. Depth 0
+ * is the active layer, which the guest writes to.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -19,7 +20,7 @@ import {
 } from '../qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../qmp/client.ts';
 
-/** An image with the options of its drive, as a start would open it: qcow2 node with its file node inside. */
+/** Builds a qcow2 node with a nested file node, using the same drive options as a VM start. */
 export type DescribeImage = (
   source: QemuBlockSource,
   names: { readonly format: string; readonly file: string },
@@ -27,18 +28,21 @@ export type DescribeImage = (
 
 export interface RunningDisk {
   readonly qmp: QmpClient;
-  /** Configuration key. */
+  /** Config key of the disk. */
   readonly key: string;
   readonly describe: DescribeImage;
-  /** Where the current state is, whatever its file is called at the moment. */
+  /** Regular path of the active layer, even if its file has temporarily been renamed. */
   readonly volumePath: string;
   readonly signal?: AbortSignal;
 }
 
-/** The job that merges layers of a disk; known before it exists, for the undo. */
+/**
+ * Returns the job that merges a disk's layers. Its ID is fixed so that the undo step can be registered before
+ * the job exists.
+ */
 export const mergeJob = (key: string): Mirror => ({ job: `snapshot-${key}`, nodes: [] });
 
-/** The layers of a disk in QEMU, topmost first. */
+/** Returns the layers that QEMU has open for a disk, from top to bottom. */
 async function layersOf(qmp: QmpClient, key: string): Promise<BlockNode[]> {
   const layers: BlockNode[] = [];
   for (let node: BlockNode | undefined = await imageNode(qmp, key); node; node = node.backing) {
@@ -58,7 +62,7 @@ async function layerAt(qmp: QmpClient, key: string, depth: number): Promise<Bloc
   );
 }
 
-/** Paths of the files that QEMU has open for a disk, topmost first. */
+/** Returns the paths of the files that QEMU has open for a disk, from top to bottom. */
 export async function openFiles(qmp: QmpClient, key: string): Promise<(string | undefined)[]> {
   const nodes = await qmp.execute<{ 'node-name': string; file: string }[]>('query-named-block-nodes', {
     flat: true,
@@ -75,10 +79,13 @@ export function liveLayers(disk: RunningDisk): LiveLayers {
   };
 }
 
-/** Opens the file of a layer under its new name. The image keeps its node, so that nothing above it notices. */
+/**
+ * Reopens a layer's file under its new name. The format node is kept, so the nodes above it are unaffected.
+ */
 async function follow(disk: RunningDisk, depth: number, to: QemuBlockSource): Promise<void> {
   if ((await openFiles(disk.qmp, disk.key))[depth] === to.filename) return;
-  // The node that is given up may have locked this same file; without it, the next one can.
+  // The old node may hold a lock on the same file, so reopen without locking first. Locking can be enabled
+  // once the old node is gone.
   await exchangeFile(disk, depth, to, 'off');
   if (depth === 0 && to.filename === disk.volumePath) await exchangeFile(disk, depth, to, 'auto');
 }
@@ -101,23 +108,25 @@ async function exchangeFile(
     await removeNodes(qmp, [names.file]);
     throw error;
   }
-  // A node that was made with the image has gone with the exchange.
+  // A file node that was created together with the image has already been removed by the reopen.
   if (layer.file) await removeNodes(qmp, [layer.file.name]);
 }
 
-/** Opens a new image that shall lie on top, and returns its node; the snapshot itself is then an action of a transaction. */
+/**
+ * Opens a new overlay image and returns its node name. The snapshot is taken later by a transaction action.
+ */
 export async function openOverlay(disk: RunningDisk, source: QemuBlockSource): Promise<string> {
   const names = await freshNodeNames(disk.qmp, disk.key);
   await disk.qmp.execute('blockdev-add', { ...disk.describe(source, names), backing: null });
   return names.format;
 }
 
-/** Closes images of a disk, and filters above them, that never came into use or are not in use any more. */
+/** Closes a disk's images and filters that were never used or are no longer in use. */
 export async function closeUnused(qmp: QmpClient, key: string): Promise<void> {
   const graph = await driveGraph(qmp, key);
   const used = new Set(graph ? namesFrom(graph) : []);
   const stray = (await driveNodeNames(qmp, key)).filter((name) => !used.has(name));
-  // Each before what it rests on: filters, then images, which hold their files.
+  // Remove parents before their children: filters first, then format nodes, then file nodes.
   const [filters, others] = [true, false].map((wanted) =>
     stray.filter((name) => name.startsWith('drive-') === wanted),
   );
@@ -125,7 +134,7 @@ export async function closeUnused(qmp: QmpClient, key: string): Promise<void> {
   if (graph) await dropGroups(qmp, key, graph.name);
 }
 
-/** The name of the job is always the same: one that stayed in QEMU's list gives it back first. */
+/** Returns the merge job after ending any stale job that still holds its fixed ID. */
 async function freeMergeJob({ qmp, key }: RunningDisk): Promise<Mirror> {
   const merge = mergeJob(key);
   await endJob(qmp, merge.job);
@@ -148,7 +157,7 @@ async function commit(
     device: await rootNode(qmp, key),
     'top-node': upper.name,
     'base-node': lower.name,
-    // The topmost layer has nothing above it whose header would name it.
+    // The active layer has no overlay whose backing file reference would need updating.
     'backing-file': depth === 0 ? undefined : backing,
     'auto-finalize': false,
     'auto-dismiss': false,
@@ -157,7 +166,7 @@ async function commit(
     await untilJobs(qmp, [merge], ['ready'], { signal });
     await qmp.execute('job-complete', { id: merge.job });
   }
-  // Held here, both layers are the same and the guest's writes wait.
+  // While the job is pending, both layers have the same content and guest writes are blocked.
   await untilJobs(qmp, [merge], ['pending'], { signal });
   await replace();
   await finalize(qmp, merge);
@@ -182,7 +191,10 @@ async function stream(disk: RunningDisk, depth: number, backing: string | undefi
   await removeNodes(qmp, ownNames(doomed));
 }
 
-/** The first QEMU that copies into an image with subclusters, as linked clones have them, without an abort. */
+/**
+ * First QEMU version that does not abort when streaming into an image with subclusters, which linked clones
+ * use.
+ */
 const safeSubclusters = [8, 2] as const;
 
 async function demandStreamable(qmp: QmpClient, node: string, key: string): Promise<void> {
@@ -205,12 +217,13 @@ interface NodeWithFormat {
   readonly image?: { readonly 'format-specific'?: { readonly data?: { readonly 'extended-l2'?: boolean } } };
 }
 
-/** The nodes of a layer without those that it rests on. */
+/** Returns the node names of a layer, excluding its backing chain. */
 const ownNames = ({ name, file }: BlockNode): string[] => namesFrom({ name, ...(file ? { file } : {}) });
 
 /**
- * Ends a merge whose task died, and brings QEMU's names in line with the files. `replaced`: the storage has given the
- * lower layer its new name already, so QEMU moves over to it; else everything stays as it was.
+ * Resolves a merge whose task was interrupted and updates QEMU's file names to match the storage. If
+ * `replaced` is true, the storage has already renamed the lower layer, so the merge is completed. Otherwise
+ * it is canceled.
  */
 export async function settleMerge(
   disk: RunningDisk,

@@ -1,4 +1,7 @@
-/** Snapshots of disks, whether the guest runs or not: by QEMU, by the storage, or by QEMU for the storage. */
+/**
+ * Takes and removes disk snapshots of a running or stopped VM. Depending on the storage, the work is done by
+ * QEMU, by the storage driver or by both.
+ */
 import type { LayeredSnapshots, StorageDriver } from '../../../storage/driver.ts';
 import type { GuestDisk } from '../../core/guest-kind.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -9,19 +12,22 @@ import type { JsonObject, QmpClient } from '../qmp/client.ts';
 import { closeUnused, liveLayers, openFiles, openOverlay, type RunningDisk, settleMerge } from './layers.ts';
 import { runningDisk } from './running-disk.ts';
 
-/** How long QEMU may take to write the tables of large images (ms). */
+/** QMP timeout in ms for snapshot commands. Writing the tables of a large image can take a long time. */
 const patience = { timeout: 300_000 };
 
-/** A guest whose disks are worked on. */
+/** The VM whose disks a snapshot operation acts on. */
 export interface SnapshotGuest {
   readonly services: GuestServices;
   readonly vmid: number;
-  /** Undefined for a guest that does not run. */
+  /** Undefined if the VM is not running. */
   readonly qmp: QmpClient | undefined;
   readonly signal?: AbortSignal;
 }
 
-/** The side that acts on a disk: the storage, QEMU within the image, or both, file by file. */
+/**
+ * How a disk's snapshots are managed: by the storage driver, by QEMU inside the image, or by both as a chain
+ * of files.
+ */
 type Place =
   | { readonly by: 'storage'; readonly driver: StorageDriver; readonly name: string }
   | { readonly by: 'qemu'; readonly qmp: QmpClient }
@@ -48,16 +54,20 @@ async function placeOf(guest: SnapshotGuest, disk: GuestDisk): Promise<Place> {
   };
 }
 
-/** A snapshot that is ready to be taken. */
+/** A snapshot that is prepared and ready to be taken. */
 export interface PreparedSnapshot {
   /**
-   * Takes it of all disks at one moment. QEMU holds the I/O of its disks back from the first to the last; when a
-   * storage takes part, the guest stands still meanwhile. `paused` is called before it is stopped.
+   * Snapshots all disks at the same point in time. QEMU blocks I/O to the disks that it handles for the whole
+   * transaction. If a storage driver takes part, the VM is paused meanwhile, and `paused` is called just
+   * before the pause.
    */
   take(paused: () => void): Promise<void>;
 }
 
-/** Makes ready what takes time. The guest continues. Undoing it takes abandonDisk for each disk. */
+/**
+ * Performs the slow preparation while the VM keeps running. To undo it, call `abortDiskSnapshot` for each
+ * disk.
+ */
 export async function prepareSnapshot(
   guest: SnapshotGuest,
   disks: readonly GuestDisk[],
@@ -82,7 +92,7 @@ export async function prepareSnapshot(
   return { take: (paused) => (qmp && below.length > 0 ? whilePaused(qmp, paused, take) : take()) };
 }
 
-/** Puts a new layer beside the disk; the action makes QEMU write to it. */
+/** Creates a new layer for the disk and returns the transaction action that makes QEMU write to it. */
 async function layOn(
   { layers, name, running }: Extract<Place, { by: 'layers' }>,
   snapshot: string,
@@ -95,7 +105,7 @@ async function layOn(
   return { type: 'blockdev-snapshot', data: { node: graph?.file?.name, overlay } };
 }
 
-/** Removes the snapshot of one disk; no error when it is gone. */
+/** Removes the snapshot from one disk. Does nothing if the snapshot does not exist. */
 export async function removeFromDisk(guest: SnapshotGuest, disk: GuestDisk, snapshot: string): Promise<void> {
   if (!(await hasSnapshot(guest.services, disk.volid, snapshot))) return;
   const place = await placeOf(guest, disk);
@@ -108,7 +118,7 @@ export async function removeFromDisk(guest: SnapshotGuest, disk: GuestDisk, snap
   }
 }
 
-/** Takes the snapshot of one disk back, however far it has come. */
+/** Undoes an unfinished snapshot of one disk, regardless of how far it got. */
 export async function abandonDisk(guest: SnapshotGuest, disk: GuestDisk, snapshot: string): Promise<void> {
   const place = await placeOf(guest, disk);
   if (place.by === 'layers') {
@@ -122,7 +132,10 @@ export async function abandonDisk(guest: SnapshotGuest, disk: GuestDisk, snapsho
   await removeFromDisk(guest, disk, snapshot);
 }
 
-/** Ends a removal that broke off, so that QEMU's images and the files agree; the snapshot may still be there. */
+/**
+ * Resolves an interrupted snapshot removal so that QEMU's block graph matches the files. The snapshot may
+ * still exist afterward.
+ */
 export async function settleRemoval(guest: SnapshotGuest, disk: GuestDisk, snapshot: string): Promise<void> {
   const place = await placeOf(guest, disk);
   if (place.by !== 'layers') return;

@@ -1,4 +1,4 @@
-/** What snapshots of a virtual machine need beside the way that all guests go. */
+/** QEMU-specific operations for the snapshot logic that all guest types share. */
 import type { SnapshotOperations } from '../../core/snapshots/operations.ts';
 import { qemuKind } from '../kind.ts';
 import { stopGuest, withQmpIfRunning } from '../lifecycle/power.ts';

@@ -1,4 +1,4 @@
-/** How a running guest's disk is opened: with the options of its drive, as at a start. */
+/** Describes how to open the images of a running VM's disk, with the same drive options as at start. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestDisk } from '../../core/guest-kind.ts';
@@ -13,7 +13,7 @@ import type { QmpClient } from '../qmp/client.ts';
 import { layerProblem } from './disks.ts';
 import type { RunningDisk } from './layers.ts';
 
-/** Rejects with 'state' when the configuration has no such disk. */
+/** Rejects with 'state' if the config has no such disk. */
 export async function runningDisk(
   services: GuestServices,
   vmid: number,
@@ -36,7 +36,7 @@ export async function runningDisk(
     describe: (source, names) => {
       const { layers: _layers, ...one } = volume;
       const opened = { ...one, source };
-      // The variables of the firmware have none of a drive's options.
+      // The EFI disk has none of the regular drive options.
       if (!drive) {
         const file = fileNode(opened, names.file, {});
         return { driver: volume.format, 'node-name': names.format, file };

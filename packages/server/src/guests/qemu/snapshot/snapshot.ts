@@ -1,4 +1,4 @@
-/** Snapshots of a virtual machine, with its memory or without. */
+/** Takes VM snapshots, with or without memory. */
 
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -17,7 +17,7 @@ import { prepareSnapshot } from './live.ts';
 import { vmSnapshots } from './operations.ts';
 
 export interface VmSnapshotRequest extends SnapshotRequest {
-  /** With the memory of the guest, if it runs. */
+  /** If true and the VM is running, its memory is included. */
   readonly vmstate?: boolean | undefined;
 }
 
@@ -48,7 +48,7 @@ export async function takeVmSnapshot(
   );
 }
 
-/** Makes the volume for the memory, and returns what the snapshot's section says about it. */
+/** Creates the state volume and returns the keys that describe it in the snapshot's config section. */
 async function memoryKeys(
   services: GuestServices,
   vmid: number,
@@ -63,7 +63,7 @@ async function memoryKeys(
   return { vmstate: volid, ...(await runningHardware(services, vmid, qmp)) };
 }
 
-/** Saves the memory, and takes the disks at the moment in which all of it is saved. */
+/** Saves the memory and snapshots the disks at the moment the save completes. */
 async function withMemory(
   services: GuestServices,
   vmid: number,
@@ -76,14 +76,14 @@ async function withMemory(
   task.undo('snapshot.end-saving', { vmid, running: running ? 1 : 0 });
   const stood = standstill(qmp);
   const { onDisk } = await saveState(services, vmid, qmp, volid, task, takeDisks);
-  // A guest that was paused runs for a moment: nothing else gives QEMU its disks back.
+  // Even a paused VM must be resumed briefly, because only `cont` makes QEMU reactivate its disks.
   await qmp.execute('cont');
   if (!running) await qmp.execute('stop');
   else task.log(msg('qemu.pausedFor')`the guest was paused for ${await stood} ms`);
   await onDisk;
 }
 
-/** Milliseconds between the next stop of the guest and the moment from which it runs again, by QEMU's clock. */
+/** Measures the time in ms from the VM's next pause until it resumes, using QEMU's event timestamps. */
 function standstill(qmp: QmpClient): Promise<number> {
   return new Promise((resolve) => {
     let since = 0;
@@ -96,7 +96,7 @@ function standstill(qmp: QmpClient): Promise<number> {
   });
 }
 
-/** Undo: removes the memory of a snapshot that was not finished. Safe to repeat. */
+/** Undo step that removes the state volume of an unfinished snapshot. Idempotent. */
 export async function abandonMemory(
   services: GuestServices,
   vmid: number,
@@ -112,7 +112,7 @@ export async function abandonMemory(
   });
 }
 
-/** Undo: the memory of a guest was being saved; it goes on. */
+/** Undo step that aborts a state save, and resumes the VM if `resume` is true. */
 export async function abandonSaving(services: GuestServices, vmid: number, go: boolean): Promise<void> {
   await services.locks.with(`qemu-${vmid}`, () =>
     withQmpIfRunning(services, vmid, async (qmp) => {

@@ -1,4 +1,4 @@
-/** Aliases of a document. Upper and lower case make no other name. */
+/** Edits a document's aliases. Names are case-insensitive. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { parseAddress } from '../address.ts';
@@ -46,7 +46,7 @@ export function addAlias(document: FirewallDocument, name: string, fields: Alias
   addEntry(document, 'aliases', { name, cidr: fields.cidr, comment: fields.comment });
 }
 
-/** A comment that is not given goes, as clients expect. */
+/** Updates an alias. An omitted comment is removed, as API clients expect. */
 export function changeAlias(document: FirewallDocument, name: string, fields: AliasFields): void {
   demandDigest(linesOf(document), fields.digest);
   const line = lineOf(document, name);

@@ -1,4 +1,7 @@
-/** How a document of the firewall is changed: compare-and-set, with the digest of the list that a client has seen. */
+/**
+ * Updates firewall documents with compare-and-set, and checks the digest of the list that the client last
+ * saw.
+ */
 import { digestMismatch } from '@ryokan/api/errors.ts';
 import { type ConfigStore, update } from '../../../config-store/store.ts';
 import { digestOf, type FirewallDocument, formatDocument, parseDocument } from '../document.ts';
@@ -7,11 +10,14 @@ export interface ChangeTarget {
   readonly store: ConfigStore;
   readonly path: string;
   readonly author: string;
-  /** Looks at the document as it would become, and throws what forbids it. */
+  /** Validates the edited document before it is stored. Throws to reject the change. */
   readonly check?: ((changed: FirewallDocument) => void) | undefined;
 }
 
-/** `edit` changes the document in place; it may be called again with a newer one. What it throws, this rejects with. */
+/**
+ * Applies `edit`, which mutates the document in place and is called again with a newer version on conflict.
+ * Rejects if `edit` throws.
+ */
 export async function changeDocument(
   { store, path, author, check }: ChangeTarget,
   edit: (document: FirewallDocument) => void,
@@ -30,7 +36,7 @@ export async function changeDocument(
   );
 }
 
-/** Throws RyokanError 'conflict' when the list has another digest than the caller has seen. */
+/** Throws RyokanError 'conflict' if the caller's digest does not match the list. */
 export function demandDigest(lines: readonly { readonly text: string }[], digest: string | undefined): void {
   if (digest !== undefined && digest !== digestOf(lines)) throw digestMismatch();
 }

@@ -1,4 +1,4 @@
-/** Security groups of the datacenter, and the rules everywhere that insert them. */
+/** Edits the datacenter's security groups and the rules in all documents that refer to them. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type ConfigStore, ConflictError } from '../../../config-store/store.ts';
@@ -16,10 +16,13 @@ import {
 import { clusterFirewall } from '../documents.ts';
 import { renameSections, type SectionFields } from './named-sections.ts';
 
-/** How often a renaming is tried while others change the documents. */
+/** Maximum number of attempts when concurrent changes cause conflicts. */
 const attempts = 10;
 
-/** Makes a group; with `rename` it gives one another name, in all rules that insert it too, in one transaction. */
+/**
+ * Creates a group. If `rename` is set, renames that group instead and updates all rules that refer to it in
+ * the same transaction.
+ */
 export async function makeGroup(
   store: ConfigStore,
   name: string,
@@ -45,7 +48,7 @@ export async function makeGroup(
   }
 }
 
-/** Documents with rules, but for the datacenter's. */
+/** Returns the paths of all guest and node firewall documents. */
 const documentPaths = (store: ConfigStore): string[] => [
   ...store
     .list('firewall/')
@@ -81,7 +84,7 @@ function renameInRules(document: FirewallDocument, from: string, to: string): vo
   }
 }
 
-/** Throws 'state' while the group has rules. */
+/** Removes a group. Throws 'state' if it still contains rules. */
 export function removeGroup(document: FirewallDocument, name: string): void {
   const found = sections(document, 'group', name);
   if (found.length === 0)

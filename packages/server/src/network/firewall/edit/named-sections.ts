@@ -1,4 +1,4 @@
-/** Sections with a name: IP sets and security groups. */
+/** Lists and renames named sections, which are IP sets and security groups. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { digestOf, type FirewallDocument, sections, setHeader } from '../document.ts';
@@ -8,7 +8,7 @@ type Kind = 'ipset' | 'group';
 
 export interface SectionFields {
   readonly comment?: string | undefined;
-  /** The section that gets the name; the same name changes the comment only. */
+  /** Current name of the section to rename. If it equals the new name, only the comment changes. */
   readonly rename?: string | undefined;
   readonly digest?: string | undefined;
 }
@@ -35,7 +35,7 @@ const texts = {
 const headersOf = (document: FirewallDocument, kind: Kind) =>
   sections(document, kind).map(({ header }) => ({ text: header }));
 
-/** Each name once, sorted. */
+/** Lists the sections sorted by name, without duplicates. */
 export function listSections(document: FirewallDocument, kind: Kind): SectionRow[] {
   const digest = digestOf(headersOf(document, kind));
   const byName = new Map(
@@ -46,7 +46,10 @@ export function listSections(document: FirewallDocument, kind: Kind): SectionRow
   return [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Carries `rename` out; false when the caller wants a new section. */
+/**
+ * Performs the rename. Returns false if `rename` is not set, meaning that the caller should create a new
+ * section.
+ */
 export function renameSections(
   document: FirewallDocument,
   kind: Kind,

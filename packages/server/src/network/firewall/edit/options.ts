@@ -1,4 +1,4 @@
-/** The [OPTIONS] of a document. */
+/** Reads and edits a document's [OPTIONS] section. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -6,7 +6,7 @@ import { isOn, optionsOf } from '../compile-chain.ts';
 import { addEntry, digestOf, entryLines, type FirewallDocument, removeLine, setEntry } from '../document.ts';
 import { demandDigest } from './change.ts';
 
-/** Options that a level has: how their values are shown. */
+/** The options available at one firewall level, with the type that each has in API responses. */
 export type OptionKinds = Readonly<Record<string, 'switch' | 'number' | 'text'>>;
 
 export type OptionValues = Readonly<Record<string, unknown>>;
@@ -25,7 +25,10 @@ export function shownOptions(
   return shown;
 }
 
-/** `removed` go back to their default; it wins nothing over a value given at the same time. */
+/**
+ * Updates options. Those listed in `removed` revert to their default, unless `values` sets them in the same
+ * call.
+ */
 export function changeOptions(
   document: FirewallDocument,
   kinds: OptionKinds,
@@ -49,7 +52,7 @@ export function changeOptions(
 const linesOf = (document: FirewallDocument, key: string) =>
   entryLines(document, 'options').filter(({ entry }) => entry?.key === key);
 
-/** The last line counts; the others of its name go. */
+/** Sets an option on its last line, which is the effective one, and removes any duplicates. */
 function setOption(document: FirewallDocument, key: string, value: string): void {
   const lines = linesOf(document, key);
   const last = lines.pop();

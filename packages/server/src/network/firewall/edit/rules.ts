@@ -1,4 +1,4 @@
-/** Lists of rules: of a guest, a node, the datacenter or a security group. Positions count from 0. */
+/** Edits the rule list of a guest, node, datacenter or security group. Positions are zero-based. */
 import { errorFields } from '@ryokan/api/error-body.ts';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -19,18 +19,18 @@ import { findMacro } from '../macros.ts';
 import { type Rule, type RuleType, ruleProblems } from '../rule.ts';
 import { demandDigest } from './change.ts';
 
-/** Which list of a document. */
+/** Identifies a rule list within a document. */
 export interface RuleList {
   readonly kind: 'rules' | 'group';
-  /** Of a security group. */
+  /** Name of the security group. */
   readonly name?: string | undefined;
   readonly owner: 'guest' | 'node' | 'cluster' | 'group';
 }
 
-/** Fields as a client sends them; an empty text or `-` takes a field away. */
+/** Rule fields as sent by a client. An empty string or `-` clears a field. */
 export type RuleFields = Readonly<Record<string, unknown>>;
 
-/** A rule as a client sees it. */
+/** A rule as returned by the API. */
 export type RuleRow = Omit<Rule, 'enable'> & {
   readonly enable: number;
   readonly digest: string;
@@ -64,7 +64,7 @@ export function listRules(document: FirewallDocument, list: RuleList): RuleRow[]
   }));
 }
 
-/** Throws the text that clients look for when there is no such position. */
+/** Returns the rule at `pos`. If there is none, throws with the exact message that clients match on. */
 export function ruleAt<T>(rules: readonly T[], pos: number): T {
   const rule = rules[pos];
   if (rule === undefined)
@@ -72,7 +72,7 @@ export function ruleAt<T>(rules: readonly T[], pos: number): T {
   return rule;
 }
 
-/** A new rule is the first. Switched off unless `enable` is given. */
+/** Inserts a rule at the top of the list. The rule is disabled unless `enable` is set. */
 export function addRule(document: FirewallDocument, list: RuleList, fields: RuleFields, names: Names): void {
   const lines = linesOf(document, list);
   demandDigest(lines, fields.digest as string | undefined);
@@ -84,7 +84,9 @@ export function addRule(document: FirewallDocument, list: RuleList, fields: Rule
   addEntry(document, list.kind, rule, { name: list.name, before: lines[0] });
 }
 
-/** With `moveto` the rule only moves: in front of the one that has that position now. */
+/**
+ * Updates a rule. If `moveto` is set, only moves the rule in front of the rule currently at that position.
+ */
 export function changeRule(
   document: FirewallDocument,
   list: RuleList,
@@ -124,7 +126,7 @@ function linesOf(document: FirewallDocument, { kind, name }: RuleList): RuleLine
   return entryLines(document, kind, name) as RuleLine[];
 }
 
-/** By field where the rule can be read, else for the line as a whole. */
+/** Returns a rule's errors by field. If the line cannot be parsed, its error is reported under `action`. */
 function errorsOf({ entry, problem = '' }: RuleLine): Record<string, AnyText> {
   const byField = entry ? ruleProblems(entry) : {};
   return Object.keys(byField).length > 0 ? byField : { action: problem };
@@ -163,7 +165,7 @@ const types: Readonly<Record<RuleList['owner'], readonly RuleType[]>> = {
   group: ['in', 'out', 'forward'],
 };
 
-/** Throws ParameterError with a text for each field that cannot be. */
+/** Throws ParameterError with a message for each invalid field. */
 function demandSensible(rule: Rule, { owner }: RuleList, names: Names): void {
   const problems = { ...ruleProblems(rule), ...placeProblems(rule, owner), ...nameProblems(rule, names) };
   if (Object.keys(problems).length > 0) throw new ParameterError(problems);
@@ -190,7 +192,7 @@ function placeProblems({ type, action, iface }: Rule, owner: RuleList['owner']):
   return problems;
 }
 
-/** Names that there are not would keep all rules of the document from being loaded. */
+/** Reports references to unknown groups, aliases and IP sets, which the compiler could not resolve. */
 function nameProblems(rule: Rule, names: Names): Record<string, AnyText> {
   if (rule.type === 'group') {
     const known = sections(names.dc, 'group', rule.action).length > 0;

@@ -1,4 +1,4 @@
-/** IP sets of a document, and what they hold. */
+/** Edits a document's IP sets and their members. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { formatRange, parseAddress } from '../address.ts';
@@ -76,7 +76,7 @@ export function addMember(
   addEntry(document, 'ipset', { cidr, nomatch: fields.nomatch === true, comment: fields.comment }, { name });
 }
 
-/** What is not given goes, as clients expect. */
+/** Updates a member. Omitted fields are cleared, as API clients expect. */
 export function changeMember(
   document: FirewallDocument,
   name: string,
@@ -111,7 +111,7 @@ function lineOf(document: FirewallDocument, name: string, cidr: string, digest: 
 
 const noSuchMember = () => new ParameterError({ cidr: msg('firewall.noMember')`no such IP/Network` });
 
-/** One text for all ways to write an address; names in lower case. */
+/** Returns the canonical form of an address, or the lowercase name of an alias. */
 function plain(cidr: string): string {
   const range = parseAddress(cidr);
   return range ? formatRange(range) : cidr.toLowerCase();

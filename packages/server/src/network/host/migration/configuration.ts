@@ -1,17 +1,17 @@
 /**
- * The present state of the kernel as a configuration for ifupdown2: what NetworkManager, netplan or systemd-networkd has made of
- * their own files. Pure.
+ * Pure functions that convert the kernel's current network state, as set up by NetworkManager, netplan or
+ * systemd-networkd, to an ifupdown2 config.
  */
 import { InterfacesFile } from '../../interfaces-file.ts';
 import { addInterface, type InterfaceFields } from '../edit.ts';
 
-/** As `ip -details -json address` prints them; only what is read here. */
+/** The fields used from the output of `ip -details -json address`. */
 export interface KernelLink {
   readonly ifname: string;
   readonly link_type: string;
   readonly mtu: number;
   readonly flags: readonly string[];
-  /** The bridge or bond that it is part of, and what a VLAN is one of. */
+  /** The bridge or bond that the interface belongs to. `link` is a VLAN's parent device. */
   readonly master?: string;
   readonly link?: string;
   readonly linkinfo?: {
@@ -30,12 +30,12 @@ export interface KernelLink {
     readonly local: string;
     readonly prefixlen: number;
     readonly scope: string;
-    /** From DHCP, or from a router's advertisement. */
+    /** True if assigned by DHCP or a router advertisement. */
     readonly dynamic?: boolean;
   }[];
 }
 
-/** As `ip -json route` prints them. */
+/** An entry in the output of `ip -json route`. */
 export interface KernelRoute {
   readonly dst: string;
   readonly gateway?: string;
@@ -50,7 +50,7 @@ const types: Readonly<Record<string, InterfaceFields['type']>> = {
   vlan: 'vlan',
 };
 
-/** Text of /etc/network/interfaces; what `present` has of it stays. */
+/** Returns the text for /etc/network/interfaces. Existing definitions in `present` are preserved. */
 export function configurationOf(
   present: string,
   links: readonly KernelLink[],
@@ -81,16 +81,22 @@ export function configurationOf(
   return file.toString();
 }
 
-/** Hardware, bridges, bonds and VLANs; devices of guests, tunnels and the loopback are others' business. */
+/**
+ * Returns true for physical interfaces, bridges, bonds and VLANs. Guest devices, tunnels and loopback are
+ * managed elsewhere.
+ */
 const isOfTheHost = ({ link_type: type, linkinfo, ifname }: KernelLink): boolean =>
   type === 'ether' &&
   (linkinfo?.info_kind === undefined || linkinfo.info_kind in types || isCable(ifname, linkinfo));
 
-/** The node's end of a virtual cable, unless a guest is at the other. */
+/** Returns true for a veth that belongs to the node rather than a guest. */
 const isCable = (name: string, linkinfo: KernelLink['linkinfo']): boolean =>
   linkinfo?.info_kind === 'veth' && !/^veth/.test(name);
 
-/** Docker, libvirt and the NAT bridge make theirs by themselves, without a port that leads anywhere. */
+/**
+ * Returns true for a bridge without host ports. Docker, libvirt and the NAT network create such bridges
+ * themselves.
+ */
 const isBridgeOfAProgram = ({ ifname, linkinfo }: KernelLink, all: readonly KernelLink[]): boolean =>
   linkinfo?.info_kind === 'bridge' && !all.some(({ master }) => master === ifname);
 
@@ -110,7 +116,7 @@ function fieldsOf(
 ): InterfaceFields {
   const { ifname, linkinfo, mtu } = link;
   const data = linkinfo?.info_data ?? {};
-  // In a container, the interface below a VLAN may be the host's.
+  // In a container, a VLAN's parent device may be in the host's namespace.
   const isWhole = linkinfo?.info_kind !== 'vlan' || link.link !== undefined;
   const type = (isWhole ? types[linkinfo?.info_kind ?? ''] : undefined) ?? 'eth';
   const ports = all.filter(({ master }) => master === ifname).map((port) => port.ifname);

@@ -1,7 +1,8 @@
 /**
- * A host that changes from NetworkManager, netplan or systemd-networkd to ifupdown2, and back. Both are drafts first, and on trial
- * then (trial/process.ts): services are only stopped and started meanwhile, so that a restart of the machine reverts them too; what
- * begins at a boot changes when the trial is kept.
+ * Migrates a host from NetworkManager, netplan or systemd-networkd to ifupdown2, and back. Both directions
+ * start as a draft and are then applied as a trial (trial/process.ts). During the trial, services are only
+ * stopped and started, so a reboot reverts them. They are enabled or disabled only when the trial is
+ * confirmed.
  */
 import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,16 +16,16 @@ import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
 import { hasProgram, type NetworkManager, otherManager } from '../manager.ts';
 import { configurationOf, type KernelLink, type KernelRoute } from './configuration.ts';
 
-/** Stands beside the configuration from the first draft on. */
+/** Migration record, stored next to the interfaces file from the first draft on. */
 interface Migration {
   readonly manager: NetworkManager;
-  /** Units of systemd that ran for it. */
+  /** The manager's systemd units that were active. */
   readonly services: readonly string[];
-  /** Text of /etc/network/interfaces before; undefined: there was none. */
+  /** Original text of /etc/network/interfaces, or undefined if it did not exist. */
   readonly before?: string;
-  /** What /etc/resolv.conf was a link to. */
+  /** Original symlink target of /etc/resolv.conf. */
   readonly resolvLink?: string;
-  /** The draft leads back to the manager. */
+  /** Set if the draft migrates back to the original manager. */
   readonly returning?: true;
 }
 
@@ -38,7 +39,7 @@ export function readMigration(): Migration | undefined {
 const writeMigration = (migration: Migration): Promise<void> =>
   writeSystemFile(recordPath(), `${JSON.stringify(migration, null, 2)}\n`);
 
-/** Drafts a configuration of ifupdown2 that means what the manager has made. */
+/** Drafts an ifupdown2 config equivalent to the state that the current manager has set up. */
 export async function draftMigration(): Promise<void> {
   const manager = otherManager();
   if (manager === undefined)
@@ -70,12 +71,12 @@ export async function draftMigration(): Promise<void> {
     ...(before === undefined ? {} : { before }),
     ...(resolvLink === undefined ? {} : { resolvLink }),
   });
-  // The trial puts another file in front of it.
+  // The file must exist, because the trial bind-mounts the draft over it.
   if (before === undefined) await writeSystemFile(interfacesPath(), configurationOf('', [], []));
   await writeSystemFile(draftPath(), configurationOf(before ?? '', links, routes));
 }
 
-/** Drafts the way back to the manager of before. */
+/** Drafts the migration back to the original manager. */
 export async function draftReturn(): Promise<void> {
   const migration = readMigration();
   if (!migration || otherManager() !== undefined)
@@ -87,7 +88,7 @@ export async function draftReturn(): Promise<void> {
   await writeSystemFile(draftPath(), migration.before ?? configurationOf('', [], []));
 }
 
-/** Discards the draft, and a migration that was only a draft. */
+/** Discards the draft, along with any migration that has not been applied yet. */
 export async function discardMigration(): Promise<void> {
   discardDraft();
   const migration = readMigration();
@@ -99,7 +100,7 @@ export async function discardMigration(): Promise<void> {
   }
 }
 
-/** The change of managers that goes with a trial. */
+/** The switch of network managers that is part of a trial. */
 export interface ManagerChange {
   readonly manager: NetworkManager;
   readonly to: 'ifupdown2' | 'manager';
@@ -116,7 +117,7 @@ export function pendingManagerChange(): ManagerChange | undefined {
 const servicesOf: Readonly<Record<NetworkManager, readonly string[]>> = {
   NetworkManager: ['NetworkManager.service'],
   'systemd-networkd': ['systemd-networkd.socket', 'systemd-networkd.service'],
-  // It writes files for one of the two.
+  // netplan generates config for either systemd-networkd or NetworkManager.
   netplan: ['systemd-networkd.socket', 'systemd-networkd.service', 'NetworkManager.service'],
 };
 
@@ -129,7 +130,7 @@ async function activeServices(manager: NetworkManager): Promise<string[]> {
   return active;
 }
 
-/** Longest time for one of them (ms): the trial has to end in time. */
+/** Timeout for each systemctl call. It is short because the trial has a deadline. */
 const servicePatience = 10_000;
 
 async function control(command: 'start' | 'stop' | 'enable' | 'disable'): Promise<void> {
@@ -137,10 +138,13 @@ async function control(command: 'start' | 'stop' | 'enable' | 'disable'): Promis
     await run('systemctl', [command, service], { timeout: servicePatience, okCodes: [0, 1, 5] });
 }
 
-/** What NetworkManager knows of interfaces that it has configured: it would take them for ready. */
+/**
+ * NetworkManager's state for the devices it has configured. If left in place, it would treat them as already
+ * configured.
+ */
 const knownDevices = '/run/NetworkManager/devices';
 
-/** Until the next boot. `interfaces`: those that change their manager. */
+/** Stops the manager until the next boot. `interfaces` are the interfaces that change managers. */
 export async function stopManager(interfaces: readonly string[]): Promise<void> {
   await control('stop');
   await clearAddresses(interfaces);
@@ -152,7 +156,7 @@ export async function startManager(interfaces: readonly string[]): Promise<void>
   await control('start');
 }
 
-/** Addresses that one program has left keep the next one from setting its own: a DHCP client fails on them. */
+/** Flushes IPv4 addresses left by the previous manager, which would make the next one's DHCP client fail. */
 async function clearAddresses(interfaces: readonly string[]): Promise<void> {
   for (const name of interfaces.filter(interfaceExists))
     await run('ip', ['-4', 'address', 'flush', 'dev', name], { okCodes: [0, 1, 2] });
@@ -160,14 +164,15 @@ async function clearAddresses(interfaces: readonly string[]): Promise<void> {
 
 const aside = '.replaced';
 
-/** Has the change outlast a boot. */
+/** Persists the switch of managers across reboots. */
 export async function settleManagers({ to }: ManagerChange): Promise<void> {
   const resolv = systemFile('resolv.conf');
   const migration = readMigration();
   if (to === 'ifupdown2') {
-    // First what may fail.
+    // Run the step that can fail first.
     await run('systemctl', ['enable', 'networking.service'], { okCodes: [0, 1] });
-    // The manager's own file goes with it; name resolution stays as it is now.
+    // The symlink target disappears with the manager, so replace the link with a regular file that has the
+    // current settings.
     if (migration?.resolvLink !== undefined) {
       const text = upstreamServers() ?? readTextIfPresent(resolv) ?? '';
       rmSync(resolv);
@@ -175,7 +180,7 @@ export async function settleManagers({ to }: ManagerChange): Promise<void> {
     }
     renameNetplan('.yaml', `.yaml${aside}`);
     await control('disable');
-    // What it has left of its state would look as if it managed the interfaces still.
+    // Remove leftover state, which would make it look as if the manager were still active.
     for (const state of [knownDevices, '/run/systemd/netif/links'])
       rmSync(state, { recursive: true, force: true });
     return;
@@ -189,7 +194,9 @@ export async function settleManagers({ to }: ManagerChange): Promise<void> {
   rmSync(recordPath(), { force: true });
 }
 
-/** systemd-resolved has the servers of the network here; its other file names only itself. */
+/**
+ * Returns systemd-resolved's list of upstream DNS servers. Its stub file points only to the local resolver.
+ */
 const upstreamServers = (): string | undefined => readTextIfPresent('/run/systemd/resolve/resolv.conf');
 
 function renameNetplan(from: string, to: string): void {

@@ -1,7 +1,8 @@
 /**
- * The process that holds a network change on trial. It has a mount namespace of its own, in which the new configuration
- * stands in front of /etc/network/interfaces while ifupdown2 loads it. The file itself is replaced only when the change is
- * kept: a machine that loses its power, crashes or boots during the trial comes back with the old one.
+ * The process that runs a network trial. In its own mount namespace, it bind-mounts the new config over
+ * /etc/network/interfaces while ifupdown2 loads it. The real file is replaced only when the trial is
+ * confirmed, so after a power failure, crash or reboot during the trial the host comes back with the old
+ * config.
  */
 import { rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -24,22 +25,23 @@ import { compare, lost, reach } from './reach.ts';
 import { askRouters, routedInterfaces } from './router-addresses.ts';
 import { isOver, readTrial, type TrialState, takeAnswer, trialFiles, writeTrial } from './state.ts';
 
-/** Milliseconds between looks for an answer, and between attempts to restore the old configuration. */
+/** Polling interval for the user's decision, and delay between attempts to restore the old config. */
 const answerPause = 200;
 const retryPause = 1500;
 const revertAttempts = 5;
-/** Seconds between checks of what the node has to reach. */
+/** Interval between connectivity checks. */
 const checkPause = 5;
-/** Longest time for one call of ifupdown2 when it restores (ms). */
+/** Timeout for one ifupdown2 call during a revert. */
 const revertPatience = 40_000;
 
 /**
- * A bridge takes the MAC address of its first port, so it has another one while that port is missing. With these switches the
- * kernel tells the network at once; else a gateway would send to the old address for up to a minute.
+ * Sysctls that make the kernel announce MAC address changes immediately. A bridge takes the MAC address of
+ * its first port, so the address changes while that port is detached. Without an announcement, a gateway
+ * would keep using the old address for up to a minute.
  */
 const announcing = ['ipv4/conf/all/arp_notify', 'ipv6/conf/all/ndisc_notify'];
 
-/** Runs the trial in `folder` to its end. A trial that another process has left is reverted. */
+/** Runs the trial in `folder` to completion. A trial abandoned by an earlier process is reverted. */
 export async function runTrial(folder: string): Promise<void> {
   const files = trialFiles(folder);
   if (claimPidFile(files.pid)) return;
@@ -49,13 +51,14 @@ export async function runTrial(folder: string): Promise<void> {
   } finally {
     releasePidFile(files.pid);
   }
-  // Its configuration names interfaces: they are to keep their names. No reason to fail for a trial that has ended.
+  // Pin the interface names that the confirmed config refers to. Ignore errors, because the trial has already
+  // succeeded.
   if (readTrial(folder)?.phase === 'kept') await pinNames().catch(() => []);
 }
 
 class Trial {
   private readonly files: ReturnType<typeof trialFiles>;
-  /** What stands in front of the configuration file now. */
+  /** True while a file is bind-mounted over the interfaces file. */
   private mounted = false;
   private readonly routed = new Set<string>();
 
@@ -67,7 +70,7 @@ class Trial {
   }
 
   async run(): Promise<void> {
-    // A kernel without IPv6 has one of them only.
+    // A kernel without IPv6 has only the IPv4 setting.
     for (const name of announcing) await writeFile(`/proc/sys/net/${name}`, '1').catch(() => {});
     try {
       if (this.state.phase === 'keeping') return await this.keep();
@@ -120,11 +123,11 @@ class Trial {
     try {
       if (this.state.managers) await settleManagers(this.state.managers);
     } catch (error) {
-      // It is reverted now, and the next boot has to find it so.
+      // The trial is about to be reverted, so restore the old file for the next boot.
       if (before !== undefined) await writeSystemFile(interfacesPath(), before);
       throw error;
     }
-    // Somebody may have gone on editing meanwhile.
+    // Keep the draft if it was edited further during the trial.
     if (readTextIfPresent(draftPath()) === text) discardDraft();
     await this.finish('kept', msg('network.trialKept')`the new configuration is kept`);
   }
@@ -153,8 +156,8 @@ class Trial {
   }
 
   /**
-   * Loads a configuration after the other network manager has stopped, or before it starts again: `to` says whose turn it is when the
-   * host changes to ifupdown2; on the way back to the manager it is the other way round.
+   * Calls `load`, stopping the other network manager before it or starting that manager afterwards. `to` is
+   * the manager that takes over in a migration to ifupdown2. When migrating back, its meaning is reversed.
    */
   private async switchManagers(to: ManagerChange['to'], load: () => Promise<string>): Promise<string> {
     const { managers } = this.state;
@@ -177,8 +180,9 @@ class Trial {
   }
 
   /**
-   * Has ifupdown2 load a file. Resolves with what it complains about: it applies all that it can, and interfaces without
-   * hardware are enough for a complaint.
+   * Loads a file with ifupdown2 and resolves with its error message, or '' on success. An error is not
+   * necessarily fatal, because ifupdown2 applies all that it can and reports even an interface with missing
+   * hardware as an error.
    */
   private async load(file: string, patience: () => number): Promise<string> {
     for (const name of await routedInterfaces().catch(() => [])) this.routed.add(name);
@@ -225,7 +229,7 @@ class Trial {
 
   private async store(change: Partial<TrialState>): Promise<void> {
     this.state = { ...this.state, ...change };
-    // On a full disk the trial goes on all the same: its end matters more than its record.
+    // Continue even if the disk is full. Completing the trial matters more than recording its state.
     await writeTrial(this.folder, this.state).catch(() => {});
   }
 }

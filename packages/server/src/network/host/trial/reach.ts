@@ -1,4 +1,6 @@
-/** What a node must still reach after its network has changed: gateways, the other nodes of the cluster, storages. */
+/**
+ * Checks that a node can still reach its gateways, cluster peers and storage servers after a network change.
+ */
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,7 +8,9 @@ import { isIpv6 } from '@ryokan/api/schema/formats.ts';
 import { errorCode, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 
-/** A service on another machine; the gateway is found anew each time. */
+/**
+ * A remote service to check. Gateways are not listed as targets because they are looked up for each check.
+ */
 export interface ReachTarget {
   readonly kind: 'member' | 'storage';
   readonly host: string;
@@ -20,7 +24,7 @@ export interface ReachCheck {
   readonly now: 0 | 1;
 }
 
-/** Milliseconds for an answer. */
+/** Timeout for each connectivity probe. */
 const patience = 2000;
 
 interface Reached {
@@ -29,7 +33,7 @@ interface Reached {
   readonly ok: boolean;
 }
 
-/** Asks all of them at the same time. */
+/** Probes the default gateways and all targets concurrently. */
 export async function reach(targets: readonly ReachTarget[]): Promise<Reached[]> {
   const gateways = await defaultGateways();
   return Promise.all([
@@ -43,8 +47,8 @@ export async function reach(targets: readonly ReachTarget[]): Promise<Reached[]>
 }
 
 /**
- * Both times compared. A new gateway is measured by whether the old one of its family answered: what worked before has to
- * work after.
+ * Pairs the results from before and after the change. A new gateway is compared with the old gateway of the
+ * same address family, so it has to respond if the old one did.
  */
 export function compare(before: readonly Reached[], now: readonly Reached[]): ReachCheck[] {
   return now.map(({ kind, target, ok }) => {
@@ -57,7 +61,7 @@ export function compare(before: readonly Reached[], now: readonly Reached[]): Re
   });
 }
 
-/** What answered before the change and does not any more. */
+/** Returns the targets that were reachable before the change and are unreachable after it. */
 export const lost = (checks: readonly ReachCheck[]): ReachCheck[] =>
   checks.filter(({ before, now }) => before === 1 && now === 0);
 
@@ -78,7 +82,10 @@ async function defaultGateways(): Promise<DefaultRoute[]> {
   return lists.flat().flatMap(({ gateway, dev }) => (gateway && dev ? [{ gateway, dev }] : []));
 }
 
-/** Asked on the link layer, which no firewall of a router refuses. What is known of it from before does not count. */
+/**
+ * Probes a gateway with ARP or NDP, which a router's firewall does not block. The neighbor cache entry is
+ * flushed first, so that a stale entry does not count.
+ */
 async function isNeighbour(address: string, dev: string): Promise<boolean> {
   await run('ip', ['neighbour', 'flush', 'to', address, 'dev', dev], { okCodes: [0, 1, 2, 255] });
   const socket = createSocket(isIpv6(address) ? 'udp6' : 'udp4');
@@ -86,7 +93,7 @@ async function isNeighbour(address: string, dev: string): Promise<boolean> {
   const scoped = /^fe80/i.test(address) ? `${address}%${dev}` : address;
   try {
     for (let waited = 0; waited < patience; waited += 250) {
-      // Any packet makes the kernel ask for the neighbour; port 9 discards what it gets.
+      // Sending any packet triggers neighbor resolution. Port 9 is the discard service.
       socket.send(Buffer.alloc(1), 9, scoped, () => {});
       await sleep(250);
       const { stdout } = await run('ip', ['-json', 'neighbour', 'show', 'to', address, 'dev', dev], {
@@ -100,7 +107,9 @@ async function isNeighbour(address: string, dev: string): Promise<boolean> {
   }
 }
 
-/** A refused connection is an answer, too. */
+/**
+ * Returns true if the host responds to a TCP connection attempt. A refused connection counts as a response.
+ */
 function answers(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: patience });
@@ -114,7 +123,10 @@ function answers(host: string, port: number): Promise<boolean> {
   });
 }
 
-/** Servers of mounted network file systems. The mounts themselves are not touched: they may hang. */
+/**
+ * Returns the servers of mounted network file systems. Reads only the mount table, because accessing the
+ * mounts could hang.
+ */
 export function mountedServers(mounts = readTextIfPresent('/proc/self/mountinfo') ?? ''): ReachTarget[] {
   const found = new Map<string, ReachTarget>();
   for (const line of mounts.split('\n')) {

@@ -1,11 +1,11 @@
 /**
- * IPv6 addresses from the advertisements of a router. ifupdown2 removes them whenever it loads a configuration, because no file names
- * them, and routers repeat their advertisements only every few minutes.
+ * Restores IPv6 addresses learned from router advertisements. ifupdown2 removes them on every reload because
+ * they are not in its config, and routers repeat their advertisements only every few minutes.
  */
 import { run } from '../../../host/process/exec.ts';
 import { interfaceExists } from '../../bridge.ts';
 
-/** As `ip -json address` prints them; what does not match is an empty object. */
+/** An entry in the output of `ip -json address`. Entries that do not match the filter are empty objects. */
 interface Addresses {
   readonly ifname?: string;
   readonly addr_info?: readonly { readonly local?: string; readonly prefixlen?: number }[];
@@ -16,13 +16,16 @@ async function addresses(...filter: string[]): Promise<Addresses[]> {
   return stdout.trim() === '' ? [] : (JSON.parse(stdout) as Addresses[]);
 }
 
-/** Interfaces that have such an address now. */
+/** Returns the interfaces that currently have a dynamic global IPv6 address. */
 export async function routedInterfaces(): Promise<string[]> {
   const found = await addresses('scope', 'global', 'dynamic');
   return found.flatMap(({ ifname, addr_info: all = [] }) => (ifname && all.length > 0 ? [ifname] : []));
 }
 
-/** Has those that lack their address ask the routers for it: the kernel does so when it gets its only link-local address. */
+/**
+ * Triggers a router solicitation on each given interface that has lost its address. The kernel sends one when
+ * the interface's only link-local address is removed and added again.
+ */
 export async function askRouters(names: Iterable<string>): Promise<void> {
   const present = await routedInterfaces();
   for (const name of [...names].filter((one) => interfaceExists(one) && !present.includes(one))) {

@@ -1,7 +1,7 @@
 /**
- * A change of the host's network on trial, as it stands on disk below DATA/network-trial. The trial process writes the
- * state; daemon and workers read it and leave their answer beside it. Times are seconds since boot: a clock that is set
- * meanwhile must not shorten or stretch the trial.
+ * On-disk state of a host network trial, stored in DATA/network-trial. The trial process writes the state.
+ * The daemon and workers read it and write the user's decision next to it. Times are in seconds since boot,
+ * so that clock adjustments cannot shorten or extend the trial.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,29 +18,35 @@ export type TrialPhase = 'applying' | 'waiting' | 'keeping' | 'kept' | 'revertin
 
 export interface TrialState {
   readonly phase: TrialPhase;
-  /** Of the boot in which it began: after another one there is nothing to revert. */
+  /** ID of the boot in which the trial started. After a reboot there is nothing to revert. */
   readonly boot: string;
-  /** From the first change until the revert begins. */
+  /** Trial duration, from the first change to the start of the revert. */
   readonly seconds: number;
-  /** Seconds since boot at which the old configuration comes back; 0 before the first change. */
+  /** Time at which the revert starts, in seconds since boot. 0 before the first change. */
   readonly deadline: number;
-  /** Seconds since boot at which the new configuration was in effect. */
+  /** Time at which the new config finished loading, in seconds since boot. */
   readonly loadedAt?: number;
   /** The user who applied the change. */
   readonly user: string;
-  /** SHA-256 of the confirmation code; without one the caller's next queries confirm. */
+  /**
+   * SHA-256 hash of the confirmation code. If there is no code, the user's next API requests confirm the
+   * change.
+   */
   readonly code?: string | undefined;
-  /** The host changes from another network manager to ifupdown2, or back. */
+  /** Set if the trial migrates the host from another network manager to ifupdown2, or back. */
   readonly managers?: ManagerChange | undefined;
   readonly targets: readonly ReachTarget[];
   readonly checks: readonly ReachCheck[];
   readonly ports: readonly GuestPort[];
   readonly log: readonly AnyText[];
-  /** Why it is reverted. */
+  /** Reason for the revert. */
   readonly reason?: AnyText;
 }
 
-/** Seconds from the first change until the revert begins; the revert itself needs some, and 60 are promised. */
+/**
+ * Seconds from the first change to the start of the revert. This leaves time for the revert to finish within
+ * the promised 60 seconds.
+ */
 export const trialSeconds = 45;
 
 interface TrialHost {
@@ -53,7 +59,7 @@ export const bootId = (): string => readTextIfPresent('/proc/sys/kernel/random/b
 
 export const trialFiles = (folder: string) => ({
   state: join(folder, 'state.json'),
-  /** The configuration to try, and the one in effect with what keeps guests connected. */
+  /** The config to try. `old` is the active config, plus the options that keep guest ports attached. */
   next: join(folder, 'interfaces.new'),
   old: join(folder, 'interfaces.old'),
   answer: join(folder, 'answer'),
@@ -72,13 +78,13 @@ export const writeTrial = (folder: string, state: TrialState): Promise<void> =>
 const final: ReadonlySet<TrialPhase> = new Set(['kept', 'reverted', 'failed']);
 export const isOver = ({ phase }: TrialState): boolean => final.has(phase);
 
-/** Its process lives. */
+/** Returns true if the trial process is alive. */
 export const isTrialRunning = (folder: string): boolean => readPidFile(trialFiles(folder).pid) !== undefined;
 
 export const remainingSeconds = ({ deadline }: TrialState): number =>
   Math.max(0, Math.ceil(deadline - uptime()));
 
-/** Removes what an earlier trial has left. */
+/** Removes the files of the previous trial. */
 export function emptyTrialFolder(folder: string): void {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -89,7 +95,7 @@ export type Answer = 'keep' | 'revert';
 export const giveAnswer = (folder: string, answer: Answer): void =>
   writeFileSync(trialFiles(folder).answer, answer);
 
-/** Each answer counts once. */
+/** Reads the pending decision and deletes it, so that it is handled only once. */
 export function takeAnswer(folder: string): Answer | undefined {
   const { answer } = trialFiles(folder);
   const text = readTextIfPresent(answer);

@@ -1,4 +1,4 @@
-/** Starts network changes on trial, and what daemon and workers do with a running one. */
+/** Starts network trials, and lets the daemon and workers confirm, revert and follow them. */
 import { spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -35,13 +35,13 @@ interface TrialHost {
 
 const script = fileURLToPath(new URL('./network-trial.js', import.meta.url));
 
-/** The trial that has not ended; undefined when there is none. */
+/** Returns the trial in progress, or undefined if there is none. */
 export function activeTrial(host: TrialHost): TrialState | undefined {
   const state = readTrial(trialFolder(host));
   return state && !isOver(state) && state.boot === bootId() ? state : undefined;
 }
 
-/** Throws RyokanError when there is nothing to apply, or when it cannot be applied now. */
+/** Throws RyokanError if there are no pending changes or they cannot be applied at this time. */
 export function demandApplicable(host: TrialHost): void {
   demandChangeable();
   if (activeTrial(host))
@@ -55,15 +55,18 @@ export function demandApplicable(host: TrialHost): void {
 
 export interface TrialRequest {
   readonly user: string;
-  /** Without one the next queries of `user` confirm the change. */
+  /** Confirmation code. If omitted, the next API requests from `user` confirm the change. */
   readonly code?: string | undefined;
-  /** Other nodes of the cluster. */
+  /** The other cluster nodes. */
   readonly members: readonly ReachTarget[];
-  /** From the first change until the revert begins. */
+  /** Trial duration, from the first change to the start of the revert. */
   readonly seconds: number;
 }
 
-/** Starts the trial of the draft; it goes on by itself. Rejects with RyokanError, and then nothing has changed. */
+/**
+ * Starts a trial of the draft in a background process. If this rejects with RyokanError, nothing has been
+ * changed.
+ */
 export async function startTrial(
   host: TrialHost,
   { user, code, members, seconds }: TrialRequest,
@@ -93,7 +96,7 @@ export async function startTrial(
   launch(folder);
 }
 
-/** In a session of its own, so that nothing that ends the daemon or a worker ends it. */
+/** Spawns the trial process in its own session, so that it survives when the daemon or a worker is killed. */
 function launch(folder: string): void {
   const log = openSync(trialFiles(folder).log, 'a', 0o600);
   const command = ['--mount', '--propagation', 'slave', '--', process.execPath, script, folder];
@@ -104,8 +107,9 @@ function launch(folder: string): void {
 }
 
 /**
- * After a start of the daemon, and now and then: a trial whose process was killed is reverted by a new one. One from
- * before a boot has reverted itself.
+ * Recovers an orphaned trial. Called at daemon startup and periodically. If the trial process was killed,
+ * starts a new one that reverts the change. A trial from before a reboot is only marked as reverted, because
+ * the reboot restored the old config.
  */
 export async function adoptTrial(host: TrialHost): Promise<void> {
   const folder = trialFolder(host);
@@ -118,12 +122,12 @@ export async function adoptTrial(host: TrialHost): Promise<void> {
   await writeTrial(folder, { ...state, phase: 'reverted', reason: line, log: [...state.log, line] });
 }
 
-/** Milliseconds in which the trial process reacts to an answer. */
+/** Time to wait for the trial process to act on a decision. */
 const answerPatience = 15_000;
 
 /**
- * Keeps the change for a caller whose connection shows that the node can be reached. Rejects like `demandNewConnection` and
- * `answerTrial`.
+ * Confirms the change if the caller's connection proves that the node is reachable. Rejects like
+ * `demandNewConnection` and `decideNetworkTrial`.
  */
 export async function keepTrial(host: FirewallHost, connectedAt: number | undefined): Promise<void> {
   const trial = activeTrial(host);
@@ -138,7 +142,10 @@ export async function keepTrial(host: FirewallHost, connectedAt: number | undefi
   await answerTrial(host, 'keep');
 }
 
-/** Ends the trial. Rejects with RyokanError 'state' when there is none, or when it cannot be kept. */
+/**
+ * Tells the trial process to keep or revert the change and waits for the outcome. Rejects with RyokanError
+ * 'state' if there is no trial or the change cannot be kept.
+ */
 export async function answerTrial(host: TrialHost, answer: Answer): Promise<void> {
   const folder = trialFolder(host);
   const before = activeTrial(host);
@@ -171,10 +178,10 @@ export async function answerTrial(host: TrialHost, answer: Answer): Promise<void
   throw new RyokanError('failed', msg('network.noAnswer')`The trial of the network change did not respond.`);
 }
 
-/** Milliseconds in which the trial process starts; where there is none after that, it was killed. */
+/** Time allowed for the trial process to start. If it is not running after that, it is presumed killed. */
 const startPatience = 8000;
 
-/** Calls `report` with each new line of the trial's log; resolves with its last state. */
+/** Calls `report` for each new line of the trial's log and resolves with the final state. */
 export async function followTrial(
   host: TrialHost,
   report: (line: AnyText) => void,

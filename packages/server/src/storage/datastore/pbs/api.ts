@@ -1,6 +1,6 @@
 /**
- * A Proxmox Backup Server: connections that show the right certificate, the login, and calls of its API. Backups themselves go
- * through session.ts.
+ * API client for Proxmox Backup Server. Handles certificate verification, authentication and API requests.
+ * Backup data is transferred through session.ts.
  */
 import { Agent, request } from 'node:https';
 import { isIP } from 'node:net';
@@ -12,12 +12,17 @@ import { msg } from '@ryokan/api/text.ts';
 export interface BackupServer {
   readonly server: string;
   readonly port: number;
-  /** SHA-256 of its certificate; without it the certificate must be one that this machine trusts anyway. */
+  /**
+   * SHA-256 fingerprint of the server certificate. If omitted, the certificate must be trusted by this host.
+   */
   readonly fingerprint?: string | undefined;
 }
 
 export interface BackupServerLogin {
-  /** With its realm: `backup@pbs`, or a token `backup@pbs!node`, whose secret is the password. */
+  /**
+   * User name with realm (`backup@pbs`) or API token ID (`backup@pbs!node`). For a token, `password` holds
+   * the secret.
+   */
   readonly username: string;
   readonly password: string;
 }
@@ -29,14 +34,13 @@ export interface ServerCall {
   readonly body?: Buffer;
 }
 
-/** Milliseconds. */
 const answerWithin = 30_000;
 const connectWithin = 10_000;
 const longestAnswer = 64 * 1024 ** 2;
-/** A ticket is good for two hours. */
+/** Tickets are valid for two hours. They are cached for one hour. */
 const ticketHolds = 3_600_000;
 
-/** The server answered, and refused. */
+/** Error for a request that the server answered with an HTTP error status. */
 export class ServerRefusal extends Error {
   constructor(
     readonly status: number,
@@ -57,7 +61,10 @@ export class BackupServerApi {
     this.agent = new ServerAgent(target);
   }
 
-  /** Rejects with RyokanError: what the server said, or why it cannot be reached. */
+  /**
+   * Sends an API request. Rejects with a RyokanError that contains the server's error message or the
+   * connection failure.
+   */
   async call<T>(path: string, call: ServerCall = {}): Promise<T> {
     try {
       return await this.send<T>(path, call, await this.headers());
@@ -66,7 +73,9 @@ export class BackupServerApi {
     }
   }
 
-  /** Who calls; a password becomes a ticket first. */
+  /**
+   * Returns the authentication headers. For a password login, requests a ticket first unless one is cached.
+   */
   async headers(): Promise<Record<string, string>> {
     const { username, password } = this.login;
     if (username.includes('!'))
@@ -85,7 +94,7 @@ export class BackupServerApi {
     return headers;
   }
 
-  /** Asks the server to go on with another protocol on this connection. */
+  /** Opens a connection, upgrades it to `protocol` and returns the socket. */
   async upgrade(path: string, protocol: string): Promise<Duplex> {
     const headers = { ...(await this.headers()), Connection: 'Upgrade', Upgrade: protocol };
     return new Promise((resolve, reject) => {
@@ -93,7 +102,7 @@ export class BackupServerApi {
       sent.on('upgrade', (_response, socket, head) => {
         socket.setTimeout(0);
         if (head.length > 0) socket.unshift(head);
-        // HTTP/2 takes over the socket's handle, which must have ended the write of the request by then.
+        // HTTP/2 takes over the socket handle, so let the pending write of the request complete first.
         setImmediate(() => resolve(socket));
       });
       sent.on('response', (response) =>
@@ -146,7 +155,7 @@ export function queryOf(values: Readonly<Record<string, string | number | undefi
   return present.length === 0 ? '' : `?${new URLSearchParams(present)}`;
 }
 
-/** `{"data": …}` */
+/** Parses a response body of the form `{"data": …}` and returns `data`. */
 export function dataOf<T>(text: string): T {
   try {
     return (JSON.parse(text) as { data: T }).data;
@@ -200,7 +209,8 @@ function open(
   done: (error: Error | null, socket: TLSSocket) => void,
 ): void {
   const host = hostOf(server);
-  // A certificate is good that this machine trusts, or whose fingerprint is known: the same rule as that of the server's client.
+  // Accept a certificate that is trusted by this host or that matches the configured fingerprint. The
+  // official Proxmox Backup client uses the same rule.
   const socket = connect({
     host,
     port,

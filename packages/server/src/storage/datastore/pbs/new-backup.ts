@@ -1,4 +1,6 @@
-/** A backup that is sent to a Proxmox Backup Server. What the server has of the last one is not sent again. */
+/**
+ * Uploads a backup to a Proxmox Backup Server, skipping chunks that the server has from the previous backup.
+ */
 import { randomUUID } from 'node:crypto';
 import { encodeBlob } from '../blob.ts';
 import type { DataKey } from '../data-key.ts';
@@ -20,15 +22,15 @@ import {
 import { snapshotTime } from '../snapshots.ts';
 import type { ServerSession } from './session.ts';
 
-/** Digests in one request: its body may have half a MiB. */
+/** Maximum number of digests per request. The request body is limited to 512 KiB. */
 const digestsAtOnce = 2048;
-/** In the manifest, beside what the server keeps there itself. */
+/** Manifest field that holds the backup's UUID, next to the fields that the server maintains. */
 const uuidField = 'ryokan-uuid';
 
 export class NewServerBackup implements NewBackup {
   readonly uuid = randomUUID().replaceAll('-', '');
   private readonly files: ManifestEntry[] = [];
-  /** Chunks that indexes of this backup may name. */
+  /** Digests of the chunks that the indexes of this backup may reference. */
   private readonly known = new Set<string>();
   private readonly sending = new Map<string, Promise<number>>();
   private last: Promise<Manifest | undefined> | undefined;
@@ -58,10 +60,10 @@ export class NewServerBackup implements NewBackup {
     const entry = last?.files.find((one) => one.filename === filename);
     if (!last || entry?.['crypt-mode'] !== mode) return undefined;
     if (this.key && last.unprotected?.['key-fingerprint'] !== this.key.fingerprint) return undefined;
-    // With this download, the server allows its chunks to be named again.
+    // Once the previous index has been downloaded, the server allows its chunks to be referenced.
     const file = demandIndex(last.files, filename, await this.download(filename));
     for (const digest of digestsIn(file)) this.known.add(digest.toString('hex'));
-    // Backups of other programs have none, and then no bitmap of a guest fits.
+    // Backups created by other tools have no UUID, so no dirty bitmap of the guest will match them.
     return { file, uuid: String(last.unprotected?.[uuidField] ?? '') };
   }
 
@@ -109,7 +111,10 @@ export class NewServerBackup implements NewBackup {
     await this.session.change('POST', 'blob', { query, body: blob });
   }
 
-  /** Several parts of a disk may hold the same. */
+  /**
+   * Deduplicates concurrent uploads of the same chunk, since several parts of a disk may have identical
+   * content.
+   */
   private sendOnce(digest: string, send: () => Promise<number>): Promise<number> {
     const underWay = this.sending.get(digest);
     if (underWay) return underWay.then(() => 0);
@@ -126,7 +131,7 @@ export class NewServerBackup implements NewBackup {
     return blob.length;
   }
 
-  /** Names the chunks with the places at which they begin. */
+  /** Sends the digest and start offset of each chunk, then closes the index. */
   private async append(kind: string, wid: number, index: FixedIndex | DynamicIndex): Promise<void> {
     const digests: string[] = [];
     const offsets: number[] = [];

@@ -1,4 +1,7 @@
-/** Backups to and from a backup server that keeps to the protocol of Proxmox Backup Server; see server-testbed.ts. */
+/**
+ * Tests backup and restore against a mock that implements the Proxmox Backup Server protocol. See
+ * server-testbed.ts.
+ */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -47,7 +50,7 @@ function datastore({ login, key, ...wish }: Wish = {}): ServerDatastore {
   return new ServerDatastore(api, { store: 'store', key });
 }
 
-/** Of two and a bit chunks: data, zeros, data. */
+/** Returns the chunks of a test disk: a full data chunk, a zero chunk and a short data chunk. */
 const disk = (content: string) => [
   Buffer.alloc(chunkSize, content),
   undefined,
@@ -96,7 +99,7 @@ test.each([undefined, DataKey.create()])('what is sent comes back, and is not se
     true,
   );
   expect(index.zeroDigests(backup).has(index.digest(1).toString('hex'))).toBe(true);
-  // A guest that runs on its backup survives a restart of the server.
+  // A guest that runs directly from its backup must survive a server restart.
   server.dropConnections();
   await expect
     .poll(() => backup.chunk(index.digest(2).toString('hex')).then(String, () => ''), { timeout: 5000 })
@@ -133,7 +136,7 @@ test('a copy in another datastore holds the same, encrypted there with another k
     const sealed = new FolderDatastore(folder, { key });
     const copy = await sealed.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
     expect(await copyBackup(await store.open(name), copy, options)).toBeGreaterThan(0);
-    // And back to a server that has all of it already.
+    // Copy it back to the server, which already has all the chunks.
     const again = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_005 });
     const uploads = server.uploads;
     expect(await copyBackup(await sealed.open(name), again, options)).toBe(0);

@@ -1,4 +1,4 @@
-/** A backup that is read from a Proxmox Backup Server. */
+/** Reads a backup from a Proxmox Backup Server. */
 import { decodeBlob } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import type { DataKey } from '../data-key.ts';
@@ -8,7 +8,10 @@ import { decodeManifest, demandIndex, type ManifestEntry, manifestFile } from '.
 import type { ServerSession } from './session.ts';
 
 export class ServerBackup implements StoredBackup {
-  /** The server gives only chunks of indexes that this session has read. */
+  /**
+   * Indexes downloaded so far. The server only serves chunks from indexes that the current session has
+   * downloaded.
+   */
   private readonly indexes = new Set<string>();
 
   private constructor(
@@ -60,7 +63,10 @@ export class ServerBackup implements StoredBackup {
     this.session.close();
   }
 
-  /** A guest may run on this backup for hours: a connection that broke meanwhile is made again. */
+  /**
+   * Sends a GET request, reconnecting first if the connection was lost. A guest may run from this backup for
+   * hours.
+   */
   private async get(call: string, query: Readonly<Record<string, string>>): Promise<Buffer> {
     if (this.session.isClosed) await this.reconnect();
     return this.session.get(call, query);

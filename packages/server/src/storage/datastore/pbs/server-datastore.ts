@@ -1,4 +1,4 @@
-/** A datastore of a Proxmox Backup Server, which one namespace of it is used of. */
+/** Datastore implementation backed by one namespace of a Proxmox Backup Server datastore. */
 import type { RyokanError } from '@ryokan/api/errors.ts';
 import { encodeBlob } from '../blob.ts';
 import type { DataKey } from '../data-key.ts';
@@ -27,7 +27,7 @@ interface ListedSnapshot {
   readonly verification?: { readonly state?: 'ok' | 'failed' };
 }
 
-/** Of a node's own configuration. */
+/** Number of node config backups to keep. */
 const keptCopies = 5;
 
 export interface DatastoreStatus {
@@ -39,7 +39,7 @@ export interface DatastoreStatus {
 export interface ServerDatastoreOptions {
   readonly store: string;
   readonly namespace?: string | undefined;
-  /** New backups are encrypted with it. */
+  /** Encryption key for new backups. */
   readonly key?: DataKey | undefined;
 }
 
@@ -57,7 +57,7 @@ export class ServerDatastore implements Datastore {
   }
 
   async begin(wish: NewBackupWish): Promise<NewBackup> {
-    // The server takes none that is not newer than the last one.
+    // The server rejects a backup whose timestamp is not newer than the previous one.
     const last = (await this.list(wish.vmid)).filter(({ type }) => type === wish.type).at(-1);
     const own = { ...wish, time: Math.max(wish.time, (last?.time ?? 0) + 1) };
     const session = await ServerSession.open(this.api, 'backup', {
@@ -73,7 +73,7 @@ export class ServerDatastore implements Datastore {
     return ServerBackup.open(() => ServerSession.open(this.api, 'reader', query), name, this.options.key);
   }
 
-  /** The server removes them itself when the connection ends. */
+  /** Does nothing, because the server removes an unfinished backup when its connection closes. */
   async dropUnfinished(): Promise<void> {}
 
   async writeLog(name: string, text: string): Promise<void> {
@@ -82,7 +82,7 @@ export class ServerDatastore implements Datastore {
     await this.api.call(`${this.path}/upload-backup-log`, { method: 'POST', query, body });
   }
 
-  /** As the backup of a host, in `file.img`; the last ones stay. */
+  /** Stores a file as `file.img` in a host backup, then prunes all but the most recent copies. */
   async keepFile(name: string, data: Buffer): Promise<void> {
     const { store, namespace: ns, key } = this.options;
     const group = { 'backup-type': 'host', 'backup-id': name.replace(/\.sealed$/, '') };
@@ -118,7 +118,7 @@ export class ServerDatastore implements Datastore {
       });
   }
 
-  /** Oldest first. */
+  /** Lists the backups, oldest first. */
   async list(vmid?: number): Promise<SnapshotInfo[]> {
     const query = { ns: this.options.namespace };
     const found = await this.api
@@ -126,7 +126,7 @@ export class ServerDatastore implements Datastore {
         query: vmid === undefined ? query : { ...query, 'backup-id': vmid },
       })
       .catch((error: RyokanError) => {
-        // Nothing has been backed up to this namespace or of this guest.
+        // The namespace or guest has no backups yet.
         if (error.code === 'not-found') return [];
         throw error;
       });
@@ -180,12 +180,14 @@ const snapshotQuery = ({ type, vmid, time }: NewBackupWish) => ({
   'backup-time': time,
 });
 
-/** Backups of hosts, and of ids that no guest here can have, are left out. */
+/**
+ * Converts a listed snapshot. Returns an empty array for host backups and for IDs that are not valid VMIDs.
+ */
 function infoOf(one: ListedSnapshot): SnapshotInfo[] {
   const { 'backup-type': type, 'backup-id': id, 'backup-time': time, size, comment, fingerprint } = one;
   const name = `${type}/${id}/${snapshotTime(time)}`;
   const parts = partsOfName(name);
-  // Without a size it is not finished.
+  // A snapshot without a size is unfinished.
   if (!parts || size === undefined) return [];
   return [
     {

@@ -1,6 +1,7 @@
 /**
- * A backup server for tests, written after the description of the protocol, not after the client in this folder: it shares no code
- * with that but zstd. It keeps everything in memory, and refuses what Proxmox Backup Server refuses.
+ * In-memory backup server for tests that rejects the same requests as Proxmox Backup Server. It is written
+ * from the protocol description, independently of the client in this directory, and shares only the zstd code
+ * with it.
  */
 import { createHash, randomBytes, X509Certificate } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -26,7 +27,7 @@ interface Snapshot {
 interface Writer {
   readonly name: string;
   readonly size: number | undefined;
-  /** Digests by the place at which their chunk begins. */
+  /** Chunks by start offset. */
   readonly entries: Map<number, { digest: string; length: number }>;
   readonly lengths: Map<string, number>;
   shortOnes: number;
@@ -58,7 +59,7 @@ export interface TestCredentials {
 export class TestBackupServer {
   readonly snapshots: Snapshot[] = [];
   readonly chunks = new Map<string, Buffer>();
-  /** Chunks that clients have sent, also those that were there. */
+  /** Number of chunks uploaded by clients, including chunks that the server already had. */
   uploads = 0;
   readonly token = 'backup@pbs!ryokan';
   readonly secret = 'a token: with / signs';
@@ -249,7 +250,7 @@ function serve(socket: Duplex, session: Session): void {
 
 interface Session {
   call(name: string, values: URLSearchParams, body: Buffer | Record<string, unknown>): Promise<unknown>;
-  /** The connection is gone. */
+  /** Called when the connection closes. */
   end(): void;
 }
 
@@ -374,7 +375,7 @@ class BackupSession implements Session {
       const end = [...writer.entries].reduce((sum, [, { length }]) => sum + length, 0);
       demand(offset === end, 'chunks do not follow each other');
     }
-    // Of a chunk that was there, the size stands in it.
+    // If the chunk was not uploaded for this index, look up its length in the previous backup.
     const length = writer.lengths.get(digest) ?? this.lengthOf(digest);
     writer.entries.set(offset, { digest, length });
   }
@@ -446,7 +447,7 @@ async function contentOf(blob: Buffer | undefined): Promise<Buffer> {
 
 const jsonOf = (body: Buffer) => JSON.parse(body.toString()) as Record<string, unknown>;
 
-/** Facts of a snapshot that may change later, which real servers keep in the manifest. */
+/** Mutable snapshot metadata, which a real server stores in the manifest. */
 const notes = new WeakMap<Snapshot, unknown>();
 const keys = new WeakMap<Snapshot, string | undefined>();
 const changeManifest = (snapshot: Snapshot, facts: { notes: unknown }) =>

@@ -1,6 +1,6 @@
 /**
- * The protocol in which a Proxmox Backup Server takes and gives backups: HTTP/2 on a connection that began as an HTTP/1.1 request.
- * https://pbs.proxmox.com/docs/backup-protocol.html
+ * Implements the backup and reader protocols of Proxmox Backup Server, which run HTTP/2 over an upgraded
+ * HTTP/1.1 connection. See https://pbs.proxmox.com/docs/backup-protocol.html
  */
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { type BackupServerApi, dataOf, queryOf, ServerRefusal, serverError } from './api.ts';
@@ -10,9 +10,9 @@ const protocols = {
   reader: 'proxmox-backup-reader-protocol-v1',
 } as const;
 
-/** What may be under way to us: several chunks. */
+/** HTTP/2 receive window in bytes, large enough to keep several chunks in flight. */
 const windowSize = 64 * 1024 ** 2;
-/** Milliseconds without a byte. */
+/** Idle timeout for a request in ms. */
 const answerWithin = 120_000;
 const longestAnswer = 1024 ** 3;
 
@@ -21,7 +21,7 @@ export type SessionQuery = Readonly<Record<string, string | number | undefined>>
 interface SessionCall {
   readonly query?: SessionQuery;
   readonly body?: Buffer;
-  /** Parameters that are too many for a query. */
+  /** Parameters sent as a JSON body because they are too large for the query string. */
   readonly json?: object;
 }
 
@@ -31,7 +31,10 @@ export class ServerSession {
     private readonly http: ClientHttp2Session,
   ) {}
 
-  /** Rejects with what the server has against it: another backup of the guest, a missing right. */
+  /**
+   * Opens a session. Rejects with the server's error, for example if the guest has another backup running or
+   * a permission is missing.
+   */
   static async open(
     api: BackupServerApi,
     kind: keyof typeof protocols,
@@ -43,7 +46,7 @@ export class ServerSession {
         createConnection: () => socket,
         settings: { initialWindowSize: windowSize, enablePush: false },
       });
-      // What ends it is told by the requests.
+      // Session errors are reported through the individual requests.
       http.on('error', () => {});
       http.once('remoteSettings', () => {
         if (!http.destroyed) http.setLocalWindowSize(windowSize);
@@ -62,12 +65,12 @@ export class ServerSession {
     return this.send('GET', name, { query });
   }
 
-  /** The `data` of the answer. */
+  /** Sends a POST or PUT request and returns the `data` field of the response. */
   async change<T>(method: 'POST' | 'PUT', name: string, call: SessionCall = {}): Promise<T> {
     return dataOf<T>((await this.send(method, name, call)).toString('utf8'));
   }
 
-  /** The server gives up a backup that is not finished. */
+  /** Closes the connection. The server discards the backup if it is unfinished. */
   close(): void {
     this.http.destroy();
   }

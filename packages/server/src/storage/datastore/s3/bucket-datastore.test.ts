@@ -1,4 +1,7 @@
-/** Backups in a bucket that a few lines here keep in memory; a real service: test/integration/backup/s3.test.ts. */
+/**
+ * Tests backups against a minimal in-memory S3 server. See test/integration/backup/s3.test.ts for tests
+ * against a real service.
+ */
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -10,7 +13,7 @@ import { S3Client } from './client.ts';
 
 const objects = new Map<string, Buffer>();
 let server: Server;
-/** Answers of the next requests, before the real ones. */
+/** Status codes to fail the next requests with, before normal responses resume. */
 let failures: number[] = [];
 /** Replaces the response to every GET request whose URL contains `match`. */
 let fault: { match: string; status: number; body: string } | undefined;
@@ -43,7 +46,7 @@ afterEach(() => {
   server.close();
 });
 
-/** Two at a time, so that the client has to go on. */
+/** Returns two keys per page to force the client to paginate. */
 function listOf(query: URLSearchParams): string {
   const from = query.get('continuation-token') ?? '';
   const keys = [...objects.keys()]

@@ -1,7 +1,8 @@
 /**
- * A datastore in a bucket of an S3-compatible service: the files of a datastore in a folder, as objects. There is no renaming and no
- * look at all objects at once, so that chunks are removed only while no backup runs: `exclusive` keeps new ones from beginning
- * meanwhile, on all nodes of the cluster. Other clusters need a bucket or prefix of their own.
+ * A datastore in an S3-compatible bucket, with the same layout as a datastore in a directory. S3 has no
+ * rename and no atomic listing, so chunks are removed only while no backup is running. During the removal,
+ * `exclusive` prevents new backups from starting on any node of the cluster. Each cluster needs its own
+ * bucket or prefix.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -18,18 +19,18 @@ import type { ObjectStore } from './client.ts';
 import { chunkKey, NewBucketBackup } from './new-backup.ts';
 
 export interface BucketOptions {
-  /** `ryokan/`, or ''. */
+  /** Key prefix such as `ryokan/`, or an empty string. */
   readonly prefix: string;
   readonly key?: DataKey | undefined;
   readonly immutableDays?: number | undefined;
-  /** See DriverHost. */
+  /** Runs `work` under an exclusive lock. See `DriverHost`. */
   exclusive<T>(work: () => Promise<T>): Promise<T>;
 }
 
-/** Of a backup that has begun, so that its chunks stay. */
+/** Marks a backup as started, which protects its chunks from garbage collection. */
 const begunFile = '.begun';
 const protectedFile = '.protected';
-/** Says that backups have been removed since the last collection. */
+/** Marker file indicating that backups were removed since the last garbage collection. */
 const collectFile = '.collect';
 
 export class BucketDatastore implements Datastore {
@@ -55,7 +56,10 @@ export class BucketDatastore implements Datastore {
     });
   }
 
-  /** A collection of a large bucket takes longer than a lock is waited for. */
+  /**
+   * Retries on lock timeouts, because garbage collection of a large bucket can hold the lock for longer than
+   * the timeout.
+   */
   private async patiently<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -144,7 +148,7 @@ export class BucketDatastore implements Datastore {
     });
   }
 
-  /** Oldest first. */
+  /** Returns the backups, oldest first. */
   async list(vmid?: number): Promise<SnapshotInfo[]> {
     const found: SnapshotInfo[] = [];
     const places = vmid === undefined ? ['vm/', 'ct/'] : [`vm/${vmid}/`, `ct/${vmid}/`];
@@ -161,13 +165,17 @@ export class BucketDatastore implements Datastore {
   }
 
   async remove(name: string): Promise<void> {
-    // Without it the rest is no backup any more, whatever happens.
+    // Remove the manifest first, so that the remaining files do not count as a backup if the removal is
+    // interrupted.
     await this.client.remove(`${this.options.prefix}${name}/${manifestFile}`);
     await this.put(collectFile, Buffer.from('1'));
     await this.removeAll(name, (await this.names(`${name}/`)).get(name)?.keys() ?? []);
   }
 
-  /** A bucket has no limit, and what is used only a list of all objects would tell. */
+  /**
+   * Reports zeros, because a bucket has no size limit and computing its usage would require listing all
+   * objects.
+   */
   async status(): Promise<{ readonly total: number; readonly used: number; readonly avail: number }> {
     await this.client.list(this.options.prefix + collectFile);
     return { total: 0, used: 0, avail: 0 };
@@ -207,12 +215,12 @@ export class BucketDatastore implements Datastore {
   }
 
   private async removeAll(name: string, files: Iterable<string>): Promise<void> {
-    // What says that its chunks are in use goes last.
+    // Remove the marker that protects the backup's chunks last.
     const order = [...files].sort((a, b) => Number(a === begunFile) - Number(b === begunFile));
     for (const file of order) await this.client.remove(`${this.options.prefix}${name}/${file}`);
   }
 
-  /** Files by the names of their backups. */
+  /** Lists the backups under `place`. Maps each backup name to its files and their sizes. */
   private async names(place: string): Promise<Map<string, Map<string, number>>> {
     const { prefix } = this.options;
     const places = place === '' ? ['vm/', 'ct/'] : [place];

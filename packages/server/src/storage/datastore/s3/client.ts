@@ -1,5 +1,6 @@
 /**
- * Objects of an S3-compatible service: read, written, listed and removed, with requests signed by version 4 of the signature.
+ * Client for reading, writing, listing and deleting objects in an S3-compatible service. Requests are signed
+ * with Signature Version 4:
  * https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
  */
 import { createHash, createHmac } from 'node:crypto';
@@ -10,7 +11,7 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 export interface Bucket {
-  /** `https://s3.example.com`, with a port where it has an unusual one. */
+  /** URL such as `https://s3.example.com`, including the port if it is not the default. */
   readonly endpoint: string;
   readonly bucket: string;
   readonly region: string;
@@ -23,14 +24,14 @@ export interface StoredObject {
   readonly size: number;
 }
 
-/** Where a datastore in objects lies: a bucket, or the folder of another node. */
+/** Backend of an object-based datastore, either a bucket or a directory on another node. */
 export interface ObjectStore {
-  /** Undefined when it is not there. */
+  /** Returns undefined if the object does not exist. */
   get(key: string): Promise<Buffer | undefined>;
   has(key: string): Promise<boolean>;
   put(key: string, data: Buffer): Promise<void>;
   remove(key: string): Promise<void>;
-  /** All objects whose keys begin with `prefix`, in order. */
+  /** Returns all objects whose keys start with `prefix`, sorted by key. */
   list(prefix: string): Promise<StoredObject[]>;
 }
 
@@ -39,14 +40,16 @@ interface Answer {
   readonly body: Buffer;
 }
 
-/** Milliseconds without an answer. */
 const answerWithin = 60_000;
 const tries = 4;
 const requestsAtOnce = 16;
 
 const sha256 = (data: Buffer | string): string => createHash('sha256').update(data).digest('hex');
 const hmac = (key: Buffer | string, text: string): Buffer => createHmac('sha256', key).update(text).digest();
-/** All but letters, digits and `-._~`; a key keeps its slashes. */
+/**
+ * Percent-encodes everything except letters, digits and `-._~`. Keys are encoded segment by segment to keep
+ * their slashes.
+ */
 const encoded = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 
@@ -60,7 +63,7 @@ export class S3Client implements ObjectStore {
     this.agent = this.url.protocol === 'https:' ? new HttpsAgent(options) : new HttpAgent(options);
   }
 
-  /** Undefined when it is not there. */
+  /** Returns undefined if the object does not exist. */
   async get(key: string): Promise<Buffer | undefined> {
     const answer = await this.send('GET', key, {}, undefined, [200, 404]);
     if (answer.status === 200) return answer.body;
@@ -81,7 +84,7 @@ export class S3Client implements ObjectStore {
     await this.send('DELETE', key, {}, undefined, [200, 204, 404]);
   }
 
-  /** All objects whose keys begin with `prefix`, in order. */
+  /** Returns all objects whose keys start with `prefix`, sorted by key. */
   async list(prefix: string): Promise<StoredObject[]> {
     const found: StoredObject[] = [];
     for (let token: string | undefined = ''; token !== undefined; ) {
@@ -101,7 +104,9 @@ export class S3Client implements ObjectStore {
     return found;
   }
 
-  /** Again when the connection breaks or the service is busy: every request can be repeated. */
+  /**
+   * Sends a request and retries if the connection fails or the service is busy. All requests are idempotent.
+   */
   private async send(
     method: string,
     key: string,

@@ -1,4 +1,4 @@
-/** A backup that is written to a bucket. */
+/** Writes a new backup to a bucket. */
 import { randomBytes } from 'node:crypto';
 import { encodeBlob } from '../blob.ts';
 import type { NewBackup, NewBackupWish, NewIndex } from '../datastore.ts';
@@ -21,7 +21,7 @@ export const chunkKey = (digest: string): string => `.chunks/${digest.slice(0, 4
 export class NewBucketBackup implements NewBackup {
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
-  /** Chunks that are there for sure. */
+  /** Digests of the chunks that are known to exist in the bucket. */
   private readonly known = new Set<string>();
 
   constructor(

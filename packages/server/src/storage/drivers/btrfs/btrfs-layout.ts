@@ -1,12 +1,10 @@
 /**
- * Where a `btrfs` storage keeps images, as Proxmox VE has it. Each is a subvolume in its owner's folder: of a container
- * the tree itself, of a machine a raw file in it; snapshots stand beside it:
- *
- *     images/100/vm-100-disk-0/disk.raw          100/vm-100-disk-0.raw
- *     images/100/vm-100-disk-0@before/disk.raw   its snapshot `before`
- *     images/101/subvol-101-disk-0.subvol        101/subvol-101-disk-0.subvol
- *
- * Pure: no file is touched here.
+ * Pure functions for the on-disk layout of a `btrfs` storage, which matches Proxmox VE. Each image is a
+ * subvolume in its owner's directory. For a container, the subvolume holds the file tree. For a VM, it holds
+ * a raw file. Snapshots are stored next to the subvolume:
+ * - `images/100/vm-100-disk-0/disk.raw` is the volume `100/vm-100-disk-0.raw`
+ * - `images/100/vm-100-disk-0@before/disk.raw` is its snapshot `before`
+ * - `images/101/subvol-101-disk-0.subvol` is the volume `101/subvol-101-disk-0.subvol`
  */
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -14,11 +12,11 @@ import { formatImageName, type ImagePlace, parseVolumeName } from '@ryokan/api/s
 import { msg } from '@ryokan/api/text.ts';
 import type { DirLayout } from '../dir/dir-layout.ts';
 
-/** Formats that are subvolumes here; all others are files as on a `dir` storage. */
+/** Formats that are stored as subvolumes. All other formats are plain files, as on a `dir` storage. */
 export const subvolumeFormats = ['raw', 'subvol'] as const;
 export type SubvolumeFormat = (typeof subvolumeFormats)[number];
 
-/** An image that is a subvolume. */
+/** An image stored as a subvolume. */
 export interface SubvolumeImage extends ImagePlace {
   readonly format: SubvolumeFormat;
   readonly isBase: boolean;
@@ -28,7 +26,10 @@ export interface SubvolumeImage extends ImagePlace {
   readonly subvolume: string;
 }
 
-/** The image of this name; undefined for all that is a file. Throws 'parameter' for names outside the grammar. */
+/**
+ * Resolves a volume name to a subvolume image. Returns undefined if the volume is a plain file. Throws
+ * 'parameter' if the name is malformed.
+ */
 export function locateSubvolume(layout: DirLayout, name: string): SubvolumeImage | undefined {
   const volume = parseVolumeName(name);
   if (volume.kind !== 'image') return undefined;
@@ -43,20 +44,23 @@ export function locateSubvolume(layout: DirLayout, name: string): SubvolumeImage
   return { ...volume, format, name: formatImageName(volume), subvolume: subvolumePath(layout, volume) };
 }
 
-/** The subvolume of an image. */
+/** Returns the path of an image's subvolume. */
 export function subvolumePath(layout: DirLayout, image: Pick<ImagePlace, 'vmid' | 'file'>): string {
   return join(layout.imageFolder(image.vmid), image.file.replace(/\.raw$/, ''));
 }
 
-/** What a guest or a container's start opens: the file in the subvolume, or the subvolume itself. */
+/**
+ * Returns the path that a guest uses, which is the raw file for a VM and the subvolume itself for a
+ * container.
+ */
 export function contentPath(subvolume: string, format: SubvolumeFormat): string {
   return format === 'raw' ? join(subvolume, imageFile) : subvolume;
 }
 
-/** The file of a machine's image in its subvolume. */
+/** File name of a VM image inside its subvolume. */
 const imageFile = 'disk.raw';
 
-/** Where a snapshot of the image stands. */
+/** Returns the path of a snapshot of the image. */
 export function snapshotPath(image: Pick<SubvolumeImage, 'subvolume'>, snapshot: string): string {
   return `${image.subvolume}@${snapshot}`;
 }

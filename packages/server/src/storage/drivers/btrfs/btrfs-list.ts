@@ -1,4 +1,4 @@
-/** What is known of the images of a `btrfs` storage that are subvolumes. */
+/** Lists and inspects the subvolume images of a `btrfs` storage. */
 import type { Stats } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { errorCode } from '../../../host/files.ts';
@@ -8,7 +8,7 @@ import { notFound, statInside } from '../dir/dir-files.ts';
 import type { DirLayout } from '../dir/dir-layout.ts';
 import { contentPath, locateSubvolume, type SubvolumeImage } from './btrfs-layout.ts';
 
-/** All of them, or those of one guest. */
+/** Lists the subvolume images, optionally only those of one guest. */
 export async function listSubvolumes(layout: DirLayout, vmid?: number): Promise<VolumeInfo[]> {
   const images: { image: SubvolumeImage; stats: Stats }[] = [];
   for (const owner of vmid === undefined ? await owners(layout) : [vmid]) {
@@ -23,13 +23,15 @@ export async function listSubvolumes(layout: DirLayout, vmid?: number): Promise<
   return images.map(({ image, stats }) => volumeInfo(image, stats, usages?.get(image.subvolume)));
 }
 
-/** One of them; rejects with 'not-found'. */
+/** Returns the details of a subvolume image. Rejects with 'not-found' if it does not exist. */
 export async function infoOfSubvolume(layout: DirLayout, image: SubvolumeImage): Promise<VolumeInfo> {
   const stats = await statContent(layout, image);
   return volumeInfo(image, stats, image.format === 'subvol' ? await usageOf(image.subvolume) : undefined);
 }
 
-/** Without quotas nobody counts what a tree of files takes, and nothing limits it. */
+/**
+ * Builds the volume info. If quotas are disabled, a container subvolume reports 0 for both usage and limit.
+ */
 function volumeInfo(
   { name, format, vmid }: SubvolumeImage,
   stats: Stats,
@@ -46,14 +48,17 @@ function volumeInfo(
   };
 }
 
-/** The stats of the file or folder that holds what the image shows. */
+/** Returns the stats of the raw file or directory that holds the image's content. */
 async function statContent(layout: DirLayout, image: SubvolumeImage): Promise<Stats> {
   if (!(await isSubvolume(image.subvolume))) throw notFound(image.name);
   const path = contentPath(image.subvolume, image.format);
   return image.format === 'raw' ? statInside(layout.root, path, image.name) : lstat(path);
 }
 
-/** The image in the folder of `vmid` whose subvolume has this name; undefined for files and snapshots. */
+/**
+ * Maps an entry in the image directory of `vmid` to its image. Returns undefined for plain files and
+ * snapshots.
+ */
 function imageNamed(layout: DirLayout, vmid: number, name: string): SubvolumeImage | undefined {
   const file = name.endsWith('.subvol')
     ? name

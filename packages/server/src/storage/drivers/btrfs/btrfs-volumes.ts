@@ -1,4 +1,4 @@
-/** Images of a `btrfs` storage that are subvolumes: made, copied, snapshotted, limited. See btrfs-layout.ts. */
+/** Creates, clones, snapshots and resizes the subvolume images of a `btrfs` storage. See btrfs-layout.ts. */
 import { chmod, mkdir, readdir, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -34,15 +34,15 @@ import {
 export interface NewSubvolume extends Pick<AllocateRequest, 'onStaged' | 'onPlaced'> {
   readonly vmid: number;
   readonly format: SubvolumeFormat;
-  /** Its file name; the next free number when absent. */
+  /** File name of the new image. Defaults to the next free disk number. */
   readonly name?: string | undefined;
 }
 
 export interface BtrfsOptions {
-  /** Owner of the images of VMs. */
+  /** File owner for VM images. */
   readonly owner: Owner | undefined;
   readonly preallocation: Preallocation | undefined;
-  /** Overwrite images in place, without checksums. */
+  /** Disables copy-on-write and checksums, so that images are overwritten in place. */
   readonly nocow: boolean;
 }
 
@@ -52,13 +52,16 @@ export class BtrfsVolumes {
     private readonly options: BtrfsOptions,
   ) {}
 
-  /** The subvolume of a name, which has to be there. */
+  /** Returns the image if its subvolume exists, and rejects with 'not-found' otherwise. */
   async find(image: SubvolumeImage): Promise<SubvolumeImage> {
     if (await isSubvolume(image.subvolume)) return image;
     throw notFound(image.name);
   }
 
-  /** An empty image of `size` bytes; a subvolume has no limit when it is 0, or when the file system has no quotas. */
+  /**
+   * Creates an empty image of `size` bytes. A container subvolume is unlimited if `size` is 0 or the file
+   * system has quotas disabled.
+   */
   create(request: NewSubvolume, size: number): Promise<string> {
     return this.place(request, async (path) => {
       await createSubvolume(path);
@@ -67,7 +70,7 @@ export class BtrfsVolumes {
         return;
       }
       await chmod(path, 0o711);
-      // Before the first byte: a file that has data keeps its way of being written.
+      // Set NOCOW before creating the file, because it has no effect on a file that already contains data.
       if (this.options.nocow) await run('chattr', ['+C', path]);
       const file = contentPath(path, 'raw');
       await createImage(file, { format: 'raw', size, preallocation: this.options.preallocation });
@@ -75,7 +78,7 @@ export class BtrfsVolumes {
     });
   }
 
-  /** An image that shares what `source` holds; `snapshot` is one of the source's. */
+  /** Creates a copy-on-write clone of `source`, or of its snapshot if `snapshot` is given. */
   async copy(source: SubvolumeImage, snapshot: string | undefined, request: NewSubvolume): Promise<string> {
     const from = snapshot === undefined ? source.subvolume : await this.findSnapshot(source, snapshot);
     return this.place(request, (path) => this.copyTree(from, path, source.format));
@@ -95,11 +98,11 @@ export class BtrfsVolumes {
   async remove(image: SubvolumeImage): Promise<void> {
     for (const name of await this.snapshotNames(image)) await deleteSubvolume(snapshotPath(image, name));
     await deleteSubvolume(image.subvolume);
-    // Fails while other images are in it, which is right.
+    // This fails, as intended, if the directory still holds other images.
     await rmdir(dirname(image.subvolume)).catch(() => {});
   }
 
-  /** Oldest first. */
+  /** Returns the snapshot names, oldest first. */
   async snapshots(image: SubvolumeImage): Promise<string[]> {
     const names = await this.snapshotNames(image);
     const aged = await Promise.all(
@@ -120,7 +123,10 @@ export class BtrfsVolumes {
     await deleteSubvolume(await this.findSnapshot(image, snapshot));
   }
 
-  /** Works also when the image itself is gone: a rollback that broke off can be made again. */
+  /**
+   * Rolls back to a snapshot. Works even if the image itself is missing, so an interrupted rollback can be
+   * retried.
+   */
   async snapshotRollback(image: SubvolumeImage, snapshot: string): Promise<void> {
     const from = await this.findSnapshot(image, snapshot);
     await this.stage(image.vmid, async (staged) => {
@@ -132,7 +138,7 @@ export class BtrfsVolumes {
     });
   }
 
-  /** Where a snapshot is; rejects with 'not-found'. */
+  /** Returns the path of a snapshot. Rejects with 'not-found' if it does not exist. */
   async findSnapshot(image: SubvolumeImage, snapshot: string): Promise<string> {
     const path = snapshotPath(image, snapshot);
     if (!(await isSubvolume(path))) throw noSnapshot(snapshot);
@@ -155,7 +161,7 @@ export class BtrfsVolumes {
     return `${vmid}/${file}`;
   }
 
-  /** Makes an image apart, and gives it its name when it is whole. */
+  /** Builds an image in a staging directory and renames it into place once it is complete. */
   private async place(request: NewSubvolume, make: (path: string) => Promise<void>): Promise<string> {
     const { vmid, format, name: wanted, onStaged, onPlaced } = request;
     await this.makeImageFolder(vmid, format);
@@ -181,7 +187,10 @@ export class BtrfsVolumes {
     });
   }
 
-  /** Calls `work` with a folder beside the images of `vmid` whose content nobody takes for images. */
+  /**
+   * Runs `work` with a temporary directory next to the images of `vmid`. Its contents are never listed as
+   * images.
+   */
   private async stage<T>(vmid: number, work: (staged: string) => Promise<T>): Promise<T> {
     const folder = this.layout.imageFolder(vmid);
     await removeStale(folder);
@@ -196,7 +205,10 @@ export class BtrfsVolumes {
     }
   }
 
-  /** Containers are root's affair alone: their trees may hold files that give rights to any user who runs them. */
+  /**
+   * Creates a guest's image directory. For containers it is accessible only to root, because their file trees
+   * may contain setuid programs that any user could run.
+   */
   private async makeImageFolder(vmid: number, format: SubvolumeFormat): Promise<void> {
     const folder = this.layout.imageFolder(vmid);
     await makeFolder(this.layout.root, folder, folderMode('images'));
@@ -208,7 +220,10 @@ export class BtrfsVolumes {
     await this.copyLimit(from, to, format);
   }
 
-  /** A snapshot belongs to no quota group but its own, so that it remembers the size that its tree had. */
+  /**
+   * Copies the quota limit to a snapshot or clone. A snapshot belongs only to its own quota group, so it
+   * records the size limit that the subvolume had.
+   */
   private async copyLimit(from: string, to: string, format: SubvolumeFormat): Promise<void> {
     const limit = format === 'subvol' ? (await usageOf(from))?.limit : undefined;
     if (limit) await limitSubvolume(to, limit);

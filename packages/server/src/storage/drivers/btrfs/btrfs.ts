@@ -1,6 +1,7 @@
 /**
- * Storage type `btrfs`: a folder on btrfs. Raw images and the trees of containers are subvolumes, whose snapshots and
- * clones share what they have in common (btrfs-layout.ts); all else is files, as on a `dir` storage.
+ * Driver for the `btrfs` storage type, a directory on a btrfs file system. Raw images and container file
+ * trees are subvolumes, so their snapshots and clones share unchanged data (see btrfs-layout.ts). Everything
+ * else is stored as plain files, as on a `dir` storage.
  */
 
 import { lstat } from 'node:fs/promises';
@@ -46,7 +47,7 @@ class BtrfsDriver implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly datastore?: Datastore;
   private readonly storage: string;
-  /** Everything that is no subvolume. */
+  /** `dir` driver that handles every volume that is not a subvolume. */
   private readonly files: StorageDriver;
   private readonly layout: DirLayout;
   private readonly volumes: BtrfsVolumes;
@@ -76,7 +77,8 @@ class BtrfsDriver implements StorageDriver {
       linkedClone: formats,
       snapshotClone: subvolumeFormats,
       independentClones: subvolumeFormats,
-      // A guest may change a block on its way to the disk; its checksum would be that of another block.
+      // With O_DIRECT, a guest can modify a block while it is being written, which would invalidate the btrfs
+      // checksum. NOCOW files have no checksums.
       directIo: isOn(nocow),
     };
   }
@@ -84,7 +86,8 @@ class BtrfsDriver implements StorageDriver {
   async activate(): Promise<void> {
     const { root } = this.layout;
     await demandMounted(this.storage, root, this.mount);
-    // Before folders are made in it, and also when it is to be made itself.
+    // Check the file system before creating any directories. If the root does not exist yet, check its
+    // nearest existing parent.
     if (!(await isBtrfs(await presentFolder(root)))) {
       throw new RyokanError(
         'state',
@@ -210,7 +213,10 @@ class BtrfsDriver implements StorageDriver {
     return locateSubvolume(this.layout, name);
   }
 
-  /** The image of a call about snapshots; throws 'unsupported' for all but subvolumes. */
+  /**
+   * Returns the subvolume image for a snapshot operation. Throws 'unsupported' if the volume is not a
+   * subvolume.
+   */
   private snapshotted(name: string): SubvolumeImage {
     const image = this.locate(name);
     if (image) return image;
@@ -231,7 +237,7 @@ class BtrfsDriver implements StorageDriver {
   }
 }
 
-/** The folder, or the lowest one above it that is there. */
+/** Returns the path itself if it exists, and otherwise its nearest existing ancestor. */
 async function presentFolder(path: string): Promise<string> {
   return (await lstat(path).catch(() => undefined)) || path === '/' ? path : presentFolder(dirname(path));
 }

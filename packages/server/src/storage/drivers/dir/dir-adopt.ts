@@ -1,4 +1,7 @@
-/** Takes finished files into a `dir` storage: moved where that is possible, copied from other file systems. */
+/**
+ * Adds completed files to a `dir` storage. Files are moved if possible, and copied if they are on another
+ * file system.
+ */
 import { lstat, rename, rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type FileContent, isSafeFileName, tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
@@ -9,7 +12,10 @@ import { stagedFileUndo } from '../../uploads/undos.ts';
 import { claim, exists, makeFolder, seal } from './dir-files.ts';
 import { type DirLayout, folderMode } from './dir-layout.ts';
 
-/** Disk images and backups hold what guests hold; the rest may be read by anybody on the node. */
+/**
+ * File mode for each content type. Disk images and backups contain guest data and are private. The others are
+ * world-readable.
+ */
 const modes: Readonly<Record<FileContent, number>> = {
   iso: 0o644,
   vztmpl: 0o644,
@@ -18,10 +24,13 @@ const modes: Readonly<Record<FileContent, number>> = {
   import: 0o600,
 };
 
-/** What is told of a file on its way in. storage/drivers/network/network-folder.ts passes just this on to the process that does the work. */
+/**
+ * The part of the task context that is used while adopting a file. storage/drivers/network/network-folder.ts
+ * forwards only these members to its helper process.
+ */
 export type AdoptingTask = Pick<TaskContext, 'signal' | 'progress' | 'undo'>;
 
-/** See StorageDriver.adopt. On failure the source stands where it was. */
+/** Implements `StorageDriver.adopt`. On failure, the source file is left in its original location. */
 export async function adoptFile(
   layout: DirLayout,
   content: FileContent,

@@ -1,4 +1,7 @@
-/** The deduplicated backups among the volumes of a folder: `backup/vm/100/2026-01-31T23:59:59Z`. */
+/**
+ * Exposes the deduplicated backups of a directory storage as volumes, such as
+ * `backup/vm/100/2026-01-31T23:59:59Z`.
+ */
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { FolderDatastore } from '../../datastore/folder-datastore.ts';
 import {
@@ -15,7 +18,7 @@ import { notFound } from './dir-files.ts';
 const prefix = 'backup/';
 
 export class DirDatastore extends FolderDatastore {
-  /** Does the volume name mean one of them? */
+  /** Returns true if the volume name refers to a deduplicated backup. */
   has(name: string): boolean {
     return name.startsWith(prefix) && isDeduplicated(name);
   }

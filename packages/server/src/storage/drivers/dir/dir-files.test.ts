@@ -1,4 +1,7 @@
-/** What is special to `dir`: headers that lie, owners and modes, sizes of lists, leftovers. */
+/**
+ * Tests behavior specific to the `dir` driver, including malformed image headers, ownership and modes, large
+ * listings and leftover files.
+ */
 import { existsSync } from 'node:fs';
 import {
   chmod,
@@ -164,7 +167,7 @@ describe('files of a dir storage', () => {
 
   it('that a guest has open say so', async () => {
     const image = await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
-    // qemu-io holds the same locks as a running guest while its input is open.
+    // While it runs, qemu-io holds the same locks as a running guest.
     const controller = new AbortController();
     const guest = run('qemu-io', ['-f', 'qcow2', '-c', 'sleep 20000', driver.path(image)], {
       signal: controller.signal,
@@ -200,7 +203,7 @@ describe('files of a dir storage', () => {
     const took = performance.now() - started;
     expect(list).toHaveLength(1001);
     expect(list.every((image) => image.size === 8 * MiB)).toBe(true);
-    // A qemu-img for each takes about 20 s.
+    // Running qemu-img for each image would take about 20 s.
     expect(took).toBeLessThan(8000);
   });
 

@@ -1,4 +1,7 @@
-/** File operations of the `dir` driver: nothing leaves the storage, nothing is overwritten, nothing is half there. */
+/**
+ * File operations for the `dir` driver. They never follow links out of the storage, overwrite a file or
+ * expose a partial file.
+ */
 import { constants, type Stats } from 'node:fs';
 import { chmod, link, lstat, mkdir, open, readdir, realpath, rename, unlink } from 'node:fs/promises';
 import { dirname, sep } from 'node:path';
@@ -10,8 +13,8 @@ import { freeDiskNumber, imagePrefix } from '../../images/image-names.ts';
 import type { DirLayout } from './dir-layout.ts';
 
 /**
- * `lstat` of a volume's file. Rejects with 'not-found', and with 'forbidden' when the path leads out of `root` through
- * a symbolic link or is no regular file.
+ * Returns the stats of a volume's file. Rejects with 'not-found' if it is missing, and with 'forbidden' if it
+ * is not a regular file or a symlink leads outside `root`.
  */
 export async function statInside(root: string, path: string, volume: string): Promise<Stats> {
   try {
@@ -45,7 +48,8 @@ export function exists(volume: string): RyokanError {
 }
 
 /**
- * Makes a folder below `root`, and checks that no symbolic link on the way leads out. Modes do not follow the umask.
+ * Creates a directory under `root` and checks that no symlink in its path leads outside `root`. The mode is
+ * applied regardless of the umask.
  */
 export async function makeFolder(root: string, path: string, mode: number): Promise<void> {
   const made = await mkdir(path, { recursive: true, mode });
@@ -57,25 +61,28 @@ export async function makeFolder(root: string, path: string, mode: number): Prom
     );
   }
   if (made === undefined) return;
-  // `made` is the first folder that was missing: template/ as well as template/iso.
+  // `firstCreated` is the topmost new directory. Set the mode on every new level, such as both template/ and
+  // template/iso.
   for (let one = path; one.length >= made.length; one = dirname(one)) await chmod(one, mode);
 }
 
 /**
- * Gives a finished file its name. False when the name is taken: a link fails then, where a rename would replace.
- * File systems without links get the name reserved by an empty file first.
+ * Moves a staged file to its final name. Returns false if the name is taken. Uses a hard link, which fails
+ * where a rename would overwrite. On file systems without hard links, first reserves the name with an empty
+ * file.
  */
 export async function claim(staged: string, path: string, onPlaced?: () => void): Promise<boolean> {
   try {
     await link(staged, path);
   } catch (error) {
     const code = errorCode(error);
-    // An interrupted claim has left both names of one file: it is completed here.
+    // If both names refer to the same file, an earlier claim was interrupted, so complete it.
     if (code === 'EEXIST' && !(await isSameFile(staged, path))) return false;
     if (!['EEXIST', 'EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK'].includes(code)) throw error;
     if (code !== 'EEXIST') return claimWithoutLinks(staged, path, onPlaced);
   }
-  // Before the unfinished name goes: as long as it is there, the undo finds the volume by it.
+  // Report the name before removing the staging file. Until then, the undo step locates the volume through
+  // the staging file.
   onPlaced?.();
   await unlink(staged);
   await syncFolder(dirname(path));
@@ -101,8 +108,8 @@ async function claimWithoutLinks(staged: string, path: string, onPlaced?: () => 
 }
 
 /**
- * Gets a new image its name: the one that is wanted, or the next free number. `take` gives a file of that name to the
- * image, false when somebody has it. Rejects with 'exists'.
+ * Assigns a new image the requested name or the next free disk number. `take` tries to give the image a file
+ * name and returns false if that name is in use. Rejects with 'exists' if the requested name is taken.
  */
 export async function takeImageName(
   layout: DirLayout,
@@ -114,7 +121,7 @@ export async function takeImageName(
     return wanted;
   }
   for (;;) {
-    // Read again each time, since another process may have been faster.
+    // Reread the directory on each attempt, because another process may have taken the name.
     const taken = await readdir(layout.imageFolder(vmid));
     const file = `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, taken)}.${format}`;
     if (await take(file)) return file;
@@ -122,8 +129,9 @@ export async function takeImageName(
 }
 
 /**
- * Gives an image that belongs to root to the guests' user; true when it did. One with a second name is somebody's file, and what cannot be given
- * is told by QEMU.
+ * Changes the owner of a root-owned image to the guest user and returns true on success. Skips files with
+ * more than one hard link, because they may belong to something else. Errors are ignored, since QEMU reports
+ * an inaccessible image.
  */
 export async function giveToGuests(path: string, owner: Owner): Promise<boolean> {
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
@@ -140,7 +148,10 @@ export async function giveToGuests(path: string, owner: Owner): Promise<boolean>
   }
 }
 
-/** Sets mode and owner through a handle that follows no link, and makes content and attributes durable. */
+/**
+ * Sets the mode and owner of a file without following symlinks, then syncs its content and attributes to
+ * disk.
+ */
 export async function seal(path: string, mode: number, owner: Owner | undefined): Promise<void> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {

@@ -1,9 +1,8 @@
 /**
- * The layers of images in folders, named as Proxmox VE 9 names them:
- *
- *     vm-100-disk-0.qcow2             the current state
- *     snap-two-vm-100-disk-0.qcow2    what snapshot `two` keeps; the current state rests on it
- *     snap-one-vm-100-disk-0.qcow2    what snapshot `one` keeps; `two` rests on it
+ * Stores the snapshot layers of images as files, named as in Proxmox VE 9:
+ * - `vm-100-disk-0.qcow2` is the current state and is backed by snapshot `two`
+ * - `snap-two-vm-100-disk-0.qcow2` is snapshot `two` and is backed by snapshot `one`
+ * - `snap-one-vm-100-disk-0.qcow2` is snapshot `one`
  */
 import { link, lstat, readdir, rename, rm, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -50,7 +49,8 @@ export class FileLayers implements LayerStore {
 
   async cover(image: SnapshotImage, current: Layer, snapshot: string, moved: Moved): Promise<void> {
     const path = this.layerPath(image, snapshot);
-    // A second name first: at no time the image has none, and nobody meets another image under the name that he knows.
+    // Create a hard link first, so that the image's name always exists and QEMU knows the new path before the
+    // old one refers to a different file.
     await secondName(current.path, path);
     await moved(path);
     await this.layOn(image, { ...current, path });
@@ -62,7 +62,7 @@ export class FileLayers implements LayerStore {
     const aside = await lstat(path).catch(() => undefined);
     if (!aside) return;
     const current = await lstat(image.path).catch(() => undefined);
-    // Two names of one file: a rename would do nothing.
+    // Both names are hard links to the same file, in which case a rename does nothing.
     if (current?.ino === aside.ino) {
       await moved(image.path);
       await unlink(path);
@@ -77,7 +77,7 @@ export class FileLayers implements LayerStore {
     const staged = unfinishedLayer(image);
     try {
       const backing = { file: basename(layer.path), format: 'qcow2' as const };
-      // Without subclusters: QEMU before 8.2 aborts when a running guest's layers with them are merged.
+      // Disable subclusters, because QEMU before 8.2 aborts when it merges such layers of a running guest.
       const empty = { format: 'qcow2', size: layer.size, backing, subclusters: false } as const;
       await createImage(staged, empty);
       await seal(staged, 0o600, this.owner);
@@ -89,7 +89,7 @@ export class FileLayers implements LayerStore {
     await syncFolder(dirname(image.path));
   }
 
-  /** Files grow by themselves. */
+  /** Does nothing, because files grow on demand. */
   async makeRoom(): Promise<void> {}
 
   async replace(lower: Layer, upper: Layer): Promise<void> {
@@ -103,21 +103,27 @@ export class FileLayers implements LayerStore {
   }
 
   async companions(image: SnapshotImage): Promise<string[]> {
-    // By name alone: a damaged layer goes with its image too.
+    // Match by name without reading headers, so that corrupt layers are also removed with their image.
     const folder = dirname(image.path);
     const files = await readdir(folder);
     return files.filter((file) => isLayerOf(file, image)).map((file) => join(folder, file));
   }
 }
 
-/** The layer that is being laid on an image. Its name is always the same: who is killed meanwhile leaves one, not many. */
+/**
+ * Returns the staging path for an image's new overlay. The name is fixed, so interrupted attempts leave at
+ * most one stale file.
+ */
 export const unfinishedLayer = (image: Pick<SnapshotImage, 'path'>): string =>
   join(dirname(image.path), stagingPrefix + basename(image.path));
 
 const isLayerOf = (file: string, image: SnapshotImage): boolean =>
   file.startsWith('snap-') && file.endsWith(`-${basename(image.path)}`);
 
-/** File systems without hard links get the name moved; the image has none of its own for a moment then. */
+/**
+ * Creates a hard link. Falls back to a rename on file systems without hard links, so the original name is
+ * briefly missing there.
+ */
 async function secondName(path: string, other: string): Promise<void> {
   try {
     await link(path, other);

@@ -1,4 +1,4 @@
-/** Where the volumes of a `dir` storage stand below its path. Pure: no file is touched here. */
+/** Pure functions that map the volumes of a `dir` storage to paths. */
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseContentDirs } from '@ryokan/api/schema/storage-options.ts';
@@ -12,7 +12,7 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import type { ContentType } from '../../driver.ts';
 
-/** Files of snapshots in a chain (see dir-snapshots-layers.ts) are no volumes. */
+/** Returns true for snapshot layer files (see dir-layers.ts), which are not volumes. */
 const isLayerFile = (file: string): boolean => /^snap-.*\.qcow2$/.test(file);
 
 const defaultFolders: Readonly<Record<ContentType, string>> = {
@@ -25,17 +25,20 @@ const defaultFolders: Readonly<Record<ContentType, string>> = {
   import: 'import',
 };
 
-/** Folders of images and backups hide their names from other users, who may pass through to a file they know. */
+/**
+ * Returns the directory mode for a content type. Other users can traverse image and backup directories but
+ * cannot list them.
+ */
 export function folderMode(content: ContentType): number {
   return content === 'images' || content === 'backup' ? 0o711 : 0o755;
 }
 
 export class DirLayout {
   readonly root: string;
-  /** Absolute paths. */
+  /** Absolute directory for each content type. */
   private readonly folders: Readonly<Record<ContentType, string>>;
 
-  /** `contentDirs` is the property `content-dirs` of the storage. */
+  /** `contentDirs` is the value of the storage's `content-dirs` property. */
   constructor(root: string, contentDirs?: string) {
     this.root = root;
     const folders = { ...defaultFolders, ...(contentDirs ? parseContentDirs(contentDirs) : {}) };
@@ -51,7 +54,7 @@ export class DirLayout {
     return `${this.folders.images}/${vmid}`;
   }
 
-  /** Absolute path of an image. */
+  /** Returns the absolute path of an image. */
   imagePath(image: ImagePlace): string {
     return `${this.folders.images}/${image.vmid}/${image.file}`;
   }
@@ -60,7 +63,10 @@ export class DirLayout {
     return join(this.folder(content), file);
   }
 
-  /** Parses a name and gives its path. Throws 'parameter' for names that this kind of storage does not have. */
+  /**
+   * Parses a volume name and resolves its path. Throws 'parameter' if the name is not valid for a `dir`
+   * storage.
+   */
   locate(name: string): { readonly volume: ImageName | FileName; readonly path: string } {
     const volume = parseVolumeName(name);
     if (volume.kind === 'file') return { volume, path: this.filePath(volume.content, volume.file) };
@@ -79,8 +85,8 @@ export class DirLayout {
   }
 
   /**
-   * The base that a linked clone's header names: `../100/base-100-disk-0.raw`. Undefined for anything that is not an
-   * image folder beside that of the clone.
+   * Resolves the backing file of a linked clone, such as `../100/base-100-disk-0.raw`, to its base image.
+   * Returns undefined unless it is a base image in a sibling image directory.
    */
   baseOfBackingFile(backing: string): ImagePlace | undefined {
     const match = /^\.\.\/([1-9]\d{2,8}\/[^/]+)$/.exec(backing);
@@ -93,7 +99,9 @@ export class DirLayout {
     }
   }
 
-  /** What a clone of `base` writes into its header: relative, so that the storage can be moved. */
+  /**
+   * Returns the backing file name for a clone of `base`. It is relative, so that the storage can be moved.
+   */
   backingFileOf(base: ImagePlace): string {
     return `../${base.vmid}/${base.file}`;
   }

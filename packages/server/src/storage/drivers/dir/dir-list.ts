@@ -1,6 +1,6 @@
 /**
- * Lists what a `dir` storage holds. Headers of images are remembered by inode, size and time of change, so that a list
- * of thousands of disks needs no look into them.
+ * Lists the volumes of a `dir` storage. Image headers are cached by inode, size and modification time, so
+ * that listing thousands of disks does not require reading them.
  */
 
 import type { Dirent, Stats } from 'node:fs';
@@ -37,16 +37,16 @@ interface FoundImage extends Pick<FoundFile, 'isFile' | 'facts'> {
   readonly path: string;
 }
 
-/** Ending of the files beside a backup that hold its notes and its protection mark. */
+/** Suffixes of the sidecar files that hold a backup's notes and protection flag. */
 export const notesEnding = '.notes';
 export const protectedEnding = '.protected';
 
-/** More layers than a guest's disk ever has; a chain that goes round in a circle ends here. */
+/** Limit on the length of a backing chain, to guard against cycles. Real chains are far shorter. */
 const longestChain = 1000;
 
 /**
- * Files that are looked at at the same time. It keeps libuv's four threads busy: waking one costs more than looking at a
- * file.
+ * Number of files to inspect concurrently. This keeps libuv's four threads busy, since waking a thread costs
+ * more than inspecting a file.
  */
 const atOnce = 16;
 
@@ -67,7 +67,7 @@ export class DirList {
     return lists.flat();
   }
 
-  /** All images, or those in the folder of one guest. */
+  /** Lists all images, or only those in one guest's directory. */
   async images(vmid?: number): Promise<VolumeInfo[]> {
     const folder = vmid === undefined ? this.layout.folder('images') : this.layout.imageFolder(vmid);
     const found = await findFiles(folder, vmid === undefined ? 2 : 1);
@@ -88,14 +88,17 @@ export class DirList {
     return infos.sort(byGuest);
   }
 
-  /** One image; `stats` are those of its file. */
+  /** Returns the info of one image, given the stats of its file. */
   async image(image: ImagePlace, path: string, stats: FileFacts): Promise<VolumeInfo> {
     const header = isPlain(image) ? undefined : await this.header(image, path, stats);
     const base = header?.backingFile ? await this.baseBelow(path, header.backingFile) : undefined;
     return imageInfo(image, stats, header, base);
   }
 
-  /** One file of another content type. `beside` are the names in its folder, when they are known. */
+  /**
+   * Returns the info of a volume that is not an image. `siblings` holds the names in its directory, if they
+   * are already known.
+   */
   async file(name: FileName, path: string, stats: Stats, beside?: ReadonlySet<string>): Promise<VolumeInfo> {
     const info: VolumeInfo = {
       name: `${name.content}/${name.file}`,
@@ -119,7 +122,7 @@ export class DirList {
     };
   }
 
-  /** The base of a linked clone, below the layers of its snapshots as well. */
+  /** Returns the base of a linked clone, following the backing chain through any snapshot layers. */
   private async baseBelow(path: string, backing: string): Promise<ImagePlace | undefined> {
     let next: string | undefined = backing;
     for (let depth = 0; next?.startsWith('snap-') && depth < longestChain; depth++) {
@@ -130,7 +133,10 @@ export class DirList {
     return next === undefined ? undefined : this.layout.baseOfBackingFile(next);
   }
 
-  /** Undefined for a link that leads elsewhere, and for what has just gone. */
+  /**
+   * Returns the info of an image, or undefined if it is a symlink that leaves the storage or was just
+   * removed.
+   */
   private async foundImage({ volume, path, isFile, facts }: FoundImage): Promise<VolumeInfo | undefined> {
     const look = () => statInside(this.layout.root, path, formatImageName(volume));
     const stats = isFile ? facts : await look().catch(() => undefined);
@@ -160,7 +166,10 @@ export class DirList {
     return found.filter((info) => info !== undefined);
   }
 
-  /** Undefined for what is no regular file inside the storage, and for what has just gone. */
+  /**
+   * Returns the stats of an entry, or undefined if it is not a regular file inside the storage or was just
+   * removed.
+   */
   private async statOf(entry: Dirent, path: string, name: string): Promise<Stats | undefined> {
     try {
       if (entry.isFile()) return await lstat(path);
@@ -183,7 +192,7 @@ export class DirList {
     return known?.ino === ino && known.size === size && known.mtimeMs === mtimeMs ? known : undefined;
   }
 
-  /** Drops what is remembered of images that are gone. */
+  /** Evicts the cached headers of images that no longer exist. */
   private forget(present: readonly VolumeInfo[]): void {
     if (this.headers.size <= present.length) return;
     const paths = new Set(
@@ -193,7 +202,7 @@ export class DirList {
   }
 }
 
-/** Its size is that of its file. */
+/** Returns true if the image's size follows from its file size, without reading a header. */
 const isPlain = ({ format }: ImagePlace): boolean => format === 'raw' || format === 'luks';
 
 const byGuest = (a: VolumeInfo, b: VolumeInfo): number =>
@@ -217,7 +226,10 @@ function imageInfo(
   return base ? { ...info, parent: formatImageName(base) } : info;
 }
 
-/** For the rare formats that readImageHeader does not know (vmdk with its descriptor in a text file). */
+/**
+ * Falls back to qemu-img for rare formats that `readImageHeader` cannot parse, such as a vmdk with a text
+ * descriptor.
+ */
 async function askQemuImg(image: ImagePlace, path: string): Promise<ImageHeader | undefined> {
   try {
     return { virtualSize: (await imageDetails(path, image.format)).virtualSize };
@@ -226,7 +238,9 @@ async function askQemuImg(image: ImagePlace, path: string): Promise<ImageHeader 
   }
 }
 
-/** Undefined for a file that was removed while it was looked at: by then it belongs to no list. */
+/**
+ * Returns undefined if the file was removed while it was being read, so that it is omitted from the listing.
+ */
 async function unlessGone(info: Promise<VolumeInfo>): Promise<VolumeInfo | undefined> {
   try {
     return await info;
@@ -245,7 +259,7 @@ async function entriesOf(folder: string): Promise<Dirent[]> {
   }
 }
 
-/** Notes beyond this are cut: they are for people. */
+/** Notes are meant for humans to read, so they are truncated to this length. */
 const longestNotes = 64 * 1024;
 
 async function readNotes(path: string): Promise<string | undefined> {

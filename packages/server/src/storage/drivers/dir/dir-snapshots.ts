@@ -1,24 +1,27 @@
-/** Snapshots inside a qcow2 image: the guest's disk stays one file. */
+/** Internal qcow2 snapshots, which keep a guest's disk in a single file. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ImageSource } from '../../driver.ts';
 import { imageDetails, imageSnapshot } from '../../images/qemu-img.ts';
 
-/** An image of a `dir` storage that was found. */
+/** A resolved image on a `dir` storage. */
 export interface SnapshotImage {
-  /** For messages. */
+  /** Volume name, used in messages. */
   readonly name: string;
   readonly path: string;
 }
 
-/** How a `dir` storage keeps snapshots. The image is a qcow2 that nobody has open; names of snapshots were checked. */
+/**
+ * Snapshot strategy of a `dir` storage. The image must be a qcow2 file that is not in use, and snapshot names
+ * must already be validated.
+ */
 export interface DirSnapshots {
   list(image: SnapshotImage): Promise<string[]>;
   create(image: SnapshotImage, snapshot: string): Promise<void>;
   delete(image: SnapshotImage, snapshot: string): Promise<void>;
   rollback(image: SnapshotImage, snapshot: string): Promise<void>;
   source(image: SnapshotImage, snapshot: string): Promise<ImageSource>;
-  /** Files beside the image that go when it goes. */
+  /** Returns the files that must be removed together with the image. */
   companions(image: SnapshotImage): Promise<string[]>;
 }
 

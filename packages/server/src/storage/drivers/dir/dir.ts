@@ -1,6 +1,6 @@
 /**
- * Storage type `dir`: volumes are files below a folder, laid out as Proxmox VE has it, so that folders of either can
- * be used by both. Images are qcow2 (snapshots, linked clones), raw or vmdk.
+ * Driver for the `dir` storage type, which stores volumes as files in a directory. The layout matches Proxmox
+ * VE, so both can use the same directory. Images are qcow2 (with snapshots and linked clones), raw or vmdk.
  */
 
 import type { Stats } from 'node:fs';
@@ -55,9 +55,9 @@ import { type DirSnapshots, InternalSnapshots, type SnapshotImage } from './dir-
 const allFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const satisfies readonly ImageFormat[];
 
 export interface DirOptions {
-  /** Owner of images; default: the system user of guests, where it exists. */
+  /** File owner for images. Defaults to the guest system user, if that user exists. */
   readonly owner?: Owner;
-  /** For new deduplicated backups. */
+  /** Encryption key for new deduplicated backups. */
   readonly encryptionKey?: DataKey | undefined;
 }
 
@@ -65,7 +65,7 @@ export function createDirDriver(config: StorageConfig, options: DirOptions = {})
   return withVolumeRules(config.storage, new DirDriver(config, options));
 }
 
-/** Without the rules of volumes.ts, for drivers that stand on this one. */
+/** Creates a `dir` driver without the checks in volumes.ts, for drivers that are built on top of it. */
 export function createPlainDirDriver(config: StorageConfig, options: DirOptions = {}): StorageDriver {
   return new DirDriver(config, options);
 }
@@ -173,11 +173,12 @@ class DirDriver implements StorageDriver {
     const { volume, path } = await this.find(name);
     if (volume.kind === 'image') {
       const layers = volume.format === 'qcow2' ? await this.snapshots.companions({ name, path }) : [];
-      // Before the image itself: a removal that fails leaves a volume that can be removed again.
+      // Remove the staged overlay first, so that the volume still exists and removal can be retried if this
+      // fails.
       await rm(unfinishedLayer({ path }), { force: true });
       await unlink(path);
       for (const layer of layers) await unlink(layer);
-      // Fails while other images are in it, which is right.
+      // This fails, as intended, if the directory still holds other images.
       await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
       return;
     }
@@ -195,7 +196,10 @@ class DirDriver implements StorageDriver {
     return { driver: 'file', filename: this.path(name) };
   }
 
-  /** Images that Proxmox VE has made belong to root, as whom no guest runs here; so do the layers below them. */
+  /**
+   * Gives the guest user ownership of an image and its backing chain. Images created by Proxmox VE are owned
+   * by root, but guests do not run as root in Ryokan.
+   */
   async prepare(name: string): Promise<void> {
     const { volume, path } = this.layout.locate(name);
     if (volume.kind !== 'image' || volume.format === 'subvol' || !this.owner) return;
@@ -266,7 +270,7 @@ class DirDriver implements StorageDriver {
     };
     const onPlaced = (own: string) => options.onPlaced?.(`${formatImageName(volume)}/${own}`);
     const name = await this.place(vmid, 'qcow2', undefined, make, onPlaced);
-    // The base may have been removed after it was found and before this clone could be seen by that removal.
+    // Check the base again. A concurrent removal may have deleted it before this clone became visible.
     await this.findImage(base).catch(async (error: unknown) => {
       await unlink(this.path(name));
       throw error;
@@ -312,7 +316,7 @@ class DirDriver implements StorageDriver {
     return folder;
   }
 
-  /** Makes an image beside its later name and claims the name, or the next free one, when it is whole. */
+  /** Creates an image under a staging name, then claims the requested name or the next free one. */
   private async place(
     vmid: number,
     format: ImageFormat,
@@ -330,7 +334,7 @@ class DirDriver implements StorageDriver {
         await seal(staged, 0o600, this.owner);
         return `${vmid}/${await this.claimName(vmid, format, wanted, staged, onPlaced)}`;
       } catch (error) {
-        // The folder goes with the guest's last image, which may have been removed in between.
+        // Retry if the directory is gone. A concurrent removal of the guest's last image may have deleted it.
         if (attempt >= 3 || (await isThere(folder))) throw error;
       } finally {
         await rm(staged, { force: true });
@@ -372,7 +376,10 @@ class DirDriver implements StorageDriver {
     return { name, path };
   }
 
-  /** The image of a running guest; a snapshot that broke off may have taken its name away. */
+  /**
+   * Resolves the image of a running guest. Tolerates a missing file, because an interrupted snapshot may have
+   * renamed it.
+   */
   private async liveImage(name: string): Promise<SnapshotImage> {
     try {
       return await this.findSnapshotted(name);
@@ -382,7 +389,10 @@ class DirDriver implements StorageDriver {
     }
   }
 
-  /** Layers name each other by their files, so that an image with snapshots keeps its name. */
+  /**
+   * Throws if the image has snapshot layers. Layers refer to each other by file name, so such an image cannot
+   * be renamed.
+   */
   private async demandNoLayers(name: string, path: string): Promise<void> {
     if ((await this.snapshots.companions({ name, path })).length === 0) return;
     throw new RyokanError('state', msg('storage.hasSnapshots')`'${name}' has snapshots. Remove them first.`);

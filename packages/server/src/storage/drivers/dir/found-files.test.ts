@@ -15,7 +15,7 @@ test('files are told of as a look at each would, whatever their names and times'
   const names = ['a', 'two words', 'line\nend', '日本語.raw', "it's 5 % \\0 $(x)", '-delete'];
   for (const [index, name] of names.entries()) {
     await writeFile(join(folder, name), 'x'.repeat(index * 5000));
-    // From 1966 on.
+    // The timestamps start in 1966, before the epoch.
     await utimes(join(folder, name), 0, (index - 1) * 1e8 + 0.123_456 * (index + 1));
   }
   await symlink('a', join(folder, 'link'));

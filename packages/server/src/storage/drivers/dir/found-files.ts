@@ -1,24 +1,28 @@
 /**
- * Looks at all files of a folder with one program. A call for each file costs several times as much, and each that a dead
- * mount keeps would hold one of the few threads that all file access of this process shares.
+ * Gets the stats of all files in a directory with a single `find` process. Calling stat on each file is
+ * several times slower. On a hung mount, each such call would also block one of the few threads that all file
+ * I/O in this process shares.
  */
 import type { Stats } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { StringDecoder } from 'node:string_decoder';
 import { run } from '../../../host/process/exec.ts';
 
-/** What a list tells of a file. */
+/** File stats needed for a volume listing. */
 export type FileFacts = Pick<Stats, 'ino' | 'size' | 'blocks' | 'ctimeMs' | 'mtimeMs'>;
 
 export interface FoundFile {
-  /** Below the folder that was asked for. */
+  /** Path relative to the searched directory. */
   readonly name: string;
-  /** Else a symbolic link. */
+  /** True for a regular file, false for a symlink. */
   readonly isFile: boolean;
   readonly facts: FileFacts;
 }
 
-/** Files and symbolic links, `depth` levels below `folder`; none when that is not there. */
+/**
+ * Returns the files and symlinks that are exactly `depth` levels below `folder`, or an empty list if `folder`
+ * does not exist.
+ */
 export async function findFiles(folder: string, depth: number): Promise<FoundFile[]> {
   const level = String(depth);
   const decoder = new StringDecoder('utf8');
@@ -40,7 +44,7 @@ export async function findFiles(folder: string, depth: number): Promise<FoundFil
   return found;
 }
 
-/** Times before 1970 occur, on file systems whose clock was wrong. */
+/** Matches one line of `find` output. Timestamps can be negative on file systems whose clock was wrong. */
 const line = /^(\w) (\d+) (\d+) (\d+) (-?\d+)\.(\d{9})\d* (-?\d+)\.(\d{9})\d* (.+)$/s;
 
 function fileIn(text: string): FoundFile {
@@ -56,6 +60,8 @@ function fileIn(text: string): FoundFile {
   return { name, isFile: type === 'f', facts };
 }
 
-/** To the last bit as in `Stats`: who remembers a file compares the two. */
+/**
+ * Converts a timestamp to ms with exactly the same result as `Stats`, because caches compare the two values.
+ */
 const milliseconds = (seconds: string | undefined, nanoseconds: string | undefined): number =>
   Number(seconds) * 1000 + Number(nanoseconds) / 1_000_000;

@@ -1,11 +1,12 @@
 /**
- * Snapshots of images on logical volumes of full size, each a volume of its own with qcow2 on it, named as Proxmox VE 9 names them:
+ * Snapshot layers on thick logical volumes. Each layer is a separate volume that holds a qcow2 image, named
+ * as in Proxmox VE 9:
+ * - `vm-100-disk-0.qcow2` is the current state
+ * - `snap_vm-100-disk-0_two.qcow2` is snapshot `two`
  *
- *     vm-100-disk-0.qcow2             the current state
- *     snap_vm-100-disk-0_two.qcow2    what snapshot `two` keeps
- *
- * Volumes cannot be exchanged in one step. The new one waits as `new_NAME`, and the one that goes is `old_NAME`; `settle` brings in
- * order what a kill has left between two steps, and until then `shownAs` has the image under its name.
+ * Volumes cannot be swapped atomically. During a swap, the incoming volume is named `new_NAME` and the
+ * outgoing volume `old_NAME`. If the process is killed between steps, `settle` finishes the swap. Until then,
+ * `shownAs` lists the image under its normal name.
  */
 import { basename, dirname, join } from 'node:path';
 import type { QemuBlockSource } from '../../driver.ts';
@@ -15,14 +16,17 @@ import type { FlatSnapshots } from '../block-base.ts';
 import type { SnapshotImage } from '../dir/dir-snapshots.ts';
 import { damaged, type Layer, type LayerSnapshots, type LayerStore, type Moved } from '../layer-snapshots.ts';
 
-/** What the layers need of their volume group. Names are those of logical volumes. */
+/** Volume group operations needed by the layers. All names are logical volume names. */
 export interface LayerVolumes {
   volumes(): Promise<readonly Readonly<Record<'lv_name' | 'lv_time' | 'lv_attr', string>>[]>;
-  /** No other process and no other node changes the group meanwhile. */
+  /** Runs `work` while no other process or node can modify the volume group. */
   exclusive<T>(work: () => Promise<T>): Promise<T>;
-  /** A volume with room for a qcow2 image of `size` bytes, switched on and open to the guests' user. */
+  /**
+   * Creates a volume large enough for a qcow2 image of `size` bytes, activates it and gives the guest user
+   * access.
+   */
   make(name: string, size: number): Promise<void>;
-  /** Grows it when that is needed. */
+  /** Extends a volume if it is too small for a qcow2 image of `size` bytes. */
   makeRoom(name: string, size: number): Promise<void>;
   call(name: string, to: string): Promise<void>;
   removeVolumes(...names: readonly string[]): Promise<void>;
@@ -35,7 +39,7 @@ const step = /^(?:new|old)_/;
 
 const stem = (file: string): string => file.replace(/\.qcow2$/, '');
 
-/** The snapshot that a volume keeps of an image, by its name. */
+/** Returns the snapshot name if the volume `name` is a snapshot of `image`. */
 const snapshotIn = (name: string, image: string): string | undefined => {
   const start = `snap_${stem(image)}_`;
   return name.startsWith(start) && name.endsWith('.qcow2') ? stem(name).slice(start.length) : undefined;
@@ -117,7 +121,7 @@ export class VolumeLayers implements LayerStore {
     return this.group.exclusive(async () => {
       await this.group.call(file, gone + file);
       await this.group.call(basename(lower.path), file);
-      // A running guest has it open for a moment yet; then the next look at the image removes it.
+      // A running guest may still have the volume open briefly. In that case, the next `settle` removes it.
       await this.group.removeVolumes(gone + file).catch(() => {});
     });
   }
@@ -135,14 +139,17 @@ export class VolumeLayers implements LayerStore {
       .map((name) => join(dirname(path), name));
   }
 
-  /** The image that a volume is in a list; one that is about to take the place of an image that is away is that image. */
+  /**
+   * Returns the name under which a volume is listed. If an image is missing in the middle of a swap, the
+   * volume that will replace it is listed under the image's name.
+   */
   shownAs(name: string, names: ReadonlySet<string>): string {
     const file = name.replace(step, '');
     const isNext = name.startsWith(fresh) || !names.has(fresh + file);
     return file !== name && !names.has(file) && isNext ? file : name;
   }
 
-  /** Ends what was broken off between two steps of a change of this image or its snapshots. */
+  /** Finishes any interrupted volume swap of this image or its snapshots. */
   async settle(image: string): Promise<void> {
     const isLeft = ({ lv_name: name, lv_attr: attributes }: { lv_name: string; lv_attr: string }) => {
       const file = name.replace(step, '');
@@ -152,7 +159,7 @@ export class VolumeLayers implements LayerStore {
     if (!(await this.group.volumes()).some(isLeft)) return;
     await this.group.exclusive(async () => {
       const names = await this.names();
-      // New ones first: what they were to replace is no longer needed then.
+      // Sorting handles `new_` volumes first, after which the `old_` volumes they replace can be removed.
       const left = (await this.group.volumes()).filter(isLeft).map((row) => row.lv_name);
       for (const name of left.sort()) {
         const file = name.replace(step, '');
@@ -163,7 +170,7 @@ export class VolumeLayers implements LayerStore {
     });
   }
 
-  /** An empty image for the place of the current one. */
+  /** Creates the empty overlay that will replace the current image. */
   private async makeLayer(image: SnapshotImage, layer: Layer): Promise<void> {
     const name = fresh + basename(image.path);
     if ((await this.names()).has(name)) await this.group.removeVolumes(name);
@@ -178,7 +185,7 @@ export class VolumeLayers implements LayerStore {
   }
 }
 
-/** The snapshots as those of a storage with flat names. */
+/** Adapts `LayerSnapshots` to the `FlatSnapshots` interface. */
 export function chainSnapshots(
   layered: LayerSnapshots,
   imageOf: (file: string) => SnapshotImage,

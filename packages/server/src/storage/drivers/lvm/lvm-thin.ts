@@ -1,6 +1,6 @@
 /**
- * Storage type `lvmthin`: images are thin volumes of one pool, named and tagged as Proxmox VE has them. Snapshots are volumes
- * `snap_<image>_<snapshot>` in the same pool.
+ * Driver for the `lvmthin` storage type. Images are thin volumes in one pool, named and tagged as in Proxmox
+ * VE. Snapshots are volumes named `snap_<image>_<snapshot>` in the same pool.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -18,7 +18,10 @@ import { facts, type LogicalVolume, VolumeGroup } from './lvm.ts';
 export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new ThinPool(config, host));
 
-/** A rollback makes the new state beside the old one; what is left of one that broke off takes the image's place. */
+/**
+ * Prefix of the volume that a rollback creates next to the image. If the rollback is interrupted after the
+ * image was removed, this volume takes its place.
+ */
 const restored = 'restored_';
 
 class ThinPool extends VolumeGroup {
@@ -64,7 +67,7 @@ class ThinPool extends VolumeGroup {
     return { total, used, available: total - used, active: true, provisioned, metadata };
   }
 
-  /** Those of this pool, snapshots among them. */
+  /** Returns the volumes in this thin pool, including snapshots. */
   override async volumes(): Promise<LogicalVolume[]> {
     return (await super.volumes()).filter((row) => row.pool_lv === this.pool);
   }
@@ -93,7 +96,10 @@ class ThinPool extends VolumeGroup {
     return this.lvcreate(file, args);
   }
 
-  /** Ends a rollback. Two processes can find the same one unfinished: one of them is second. */
+  /**
+   * Completes a rollback by renaming the restored volume. Tolerates another process completing the same
+   * rollback first.
+   */
   async takePlace(file: string): Promise<void> {
     await lvm('lvrename', [this.group, restored + file, file]).catch(async (error: unknown) => {
       if (!(await this.volumes()).some((row) => row.lv_name === file)) throw error;
@@ -101,7 +107,7 @@ class ThinPool extends VolumeGroup {
   }
 }
 
-/** A thin snapshot is a volume of its own, which may outlive what it was made of. */
+/** Snapshots in a thin pool. Each is an independent volume that can outlive its origin. */
 class ThinSnapshots implements FlatSnapshots {
   constructor(private readonly pool: ThinPool) {}
 
@@ -144,6 +150,6 @@ class ThinSnapshots implements FlatSnapshots {
 
 const snapshotOf = (file: string, snapshot: string): string => `snap_${file}_${snapshot}`;
 
-/** Bytes that a thin volume or pool has taken. */
+/** Returns the bytes allocated by a thin volume or pool. */
 const written = (row: LogicalVolume): number =>
   Math.round((Number(row.lv_size) * Number(row.data_percent || 0)) / 100);

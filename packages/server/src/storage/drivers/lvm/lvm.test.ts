@@ -7,7 +7,7 @@ it.each([528 * 1024, mib, 3 * mib, 4 * 1024 * mib])(
   'a qcow2 image of %d bytes gets a volume that LVM can make',
   (size) => {
     expect(roomFor(size) % mib).toBe(0);
-    // The second level of tables has 16 bytes for each cluster of 64 KiB.
+    // The L2 tables need 16 bytes per 64 KiB cluster.
     expect(roomFor(size)).toBeGreaterThan(size + size / 4096);
   },
 );

@@ -1,6 +1,7 @@
 /**
- * Storage type `lvm`: images are logical volumes of full size, named and tagged as Proxmox VE has them. With the option
- * `snapshot-as-volume-chain` they hold qcow2 images, whose snapshots are volumes of their own (lvm-layers.ts).
+ * Driver for the `lvm` storage type. Images are thick logical volumes, named and tagged as in Proxmox VE.
+ * With the option `snapshot-as-volume-chain`, the volumes hold qcow2 images and each snapshot is a separate
+ * volume (see lvm-layers.ts).
  */
 import { basename } from 'node:path';
 import { run } from '../../../host/process/exec.ts';
@@ -38,10 +39,13 @@ const fields = [
 export type LogicalVolume = Readonly<Record<(typeof fields)[number], string>>;
 
 const mib = 1024 ** 2;
-/** What a qcow2 image of this size can grow to, with its tables; in whole MiB, since LVM takes no broken sectors. */
+/**
+ * Returns the maximum size of a qcow2 image of `size` bytes, including its tables. The result is rounded up
+ * to whole MiB, because LVM rejects partial sectors.
+ */
 export const roomFor = (size: number): number => Math.ceil((size + size / 4096) / mib + 4) * mib;
 const isQcow2 = (file: string): boolean => file.endsWith('.qcow2');
-/** A volume whose image is not made yet. */
+/** Returns the temporary name of a volume whose image has not been created yet. */
 const unfinished = (file: string): string => `tmp_${file}`;
 
 const tagOf = (file: string): string => `pve-vm-${/-(\d+)-/.exec(file)?.[1] ?? '0'}`;
@@ -87,7 +91,7 @@ export class VolumeGroup implements FlatBackend {
   async activate(): Promise<void> {}
 
   async status(): Promise<StorageStatus> {
-    // An empty group has no rows.
+    // `lvs` returns no rows for an empty volume group, so fall back to `vgs`.
     const [known] = await this.volumes();
     const [row] = known ? [known] : await lvmReport('vgs', ['vg_size', 'vg_free'], this.group);
     const total = Number(row?.vg_size);
@@ -129,7 +133,7 @@ export class VolumeGroup implements FlatBackend {
     const layers = isQcow2(file) ? (await this.chains.companions(image)).map((path) => basename(path)) : [];
     const all = (await this.volumes()).map((row) => row.lv_name);
     const own = [file, ...layers].filter((name) => all.includes(name));
-    // The next guest that gets the space could read what is there.
+    // Zero the volumes, or the next guest that gets this space could read the old data.
     if (isOn(this.properties.saferemove)) {
       for (const name of own) {
         await this.prepare(name);
@@ -180,18 +184,21 @@ export class VolumeGroup implements FlatBackend {
     return lvmReport('lvs', fields, this.group);
   }
 
-  /** Other nodes change the same group: what LVM does on one, it keeps from no other. */
+  /**
+   * Runs `work` under a cluster lock if the volume group is shared or uses snapshot layers. LVM's own locking
+   * does not cover other nodes.
+   */
   exclusive<T>(work: () => Promise<T>): Promise<T> {
     const isGuarded = this.capabilities.shared || this.layers !== undefined;
     if (!isGuarded) return work();
     return this.host.exclusive(`lvm-${this.group}`, () => {
-      // What was seen before the wait may be another node's work by now.
+      // Drop cached data, because another node may have changed the volume group during the wait.
       forgetLooks();
       return work();
     });
   }
 
-  /** For a qcow2 image of this size. */
+  /** Creates a volume for a qcow2 image of `size` bytes. */
   async make(file: string, size: number): Promise<void> {
     await this.makeFull(file, roomFor(size));
     await openToGuests(this.path(file));
@@ -203,7 +210,6 @@ export class VolumeGroup implements FlatBackend {
     await lvm('lvextend', ['--size', `${roomFor(size)}b`, this.nameOf(file)]);
   }
 
-  /** Gives a volume another name. */
   async call(file: string, to: string): Promise<void> {
     await lvm('lvrename', [this.group, file, to]);
   }
@@ -217,12 +223,13 @@ export class VolumeGroup implements FlatBackend {
   }
 
   private makeFull(file: string, size: number): Promise<boolean> {
-    // Switched on when it is opened, not by every node that sees the group when it boots.
+    // Disable autoactivation, so that the volume is activated on use and not at boot by every node that sees
+    // the group.
     const options = ['--setautoactivation', 'n', '--wipesignatures', 'y', '--size', `${size}b`];
     return this.lvcreate(file, [...options, this.group]);
   }
 
-  /** Of the disk in a qcow2 image; unknown while its volume is not switched on here. */
+  /** Returns the virtual size of a qcow2 volume, or undefined if the volume is not active on this node. */
   private async diskSize(file: string): Promise<number | undefined> {
     const header = await readImageHeader(this.path(file), 'qcow2').catch(() => undefined);
     return header?.virtualSize;

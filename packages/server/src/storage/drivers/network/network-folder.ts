@@ -1,7 +1,7 @@
 /**
- * Storage types `nfs` and `cifs`: a folder of a server, mounted by the node and laid out as a `dir` storage. A server that is
- * gone lets every program that touches its files wait for ever, so this process never does: another one works there
- * (network-storage.ts), which is ended when it does not answer in time.
+ * Driver for the `nfs` and `cifs` storage types. The node mounts a share and uses it like a `dir` storage.
+ * File access blocks indefinitely if the server goes down, so it is delegated to a helper process
+ * (network-storage.ts), which is killed on timeout.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -24,7 +24,7 @@ import { createNfsImagesDriver, kernelHasNfs } from './nfs-images.ts';
 
 export function createNfsDriver(config: StorageConfig, host: DriverHost): StorageDriver {
   const onlyDisks = splitList(config.properties.content ?? 'images').every((one) => one === 'images');
-  // QEMU can do without the kernel.
+  // QEMU has its own NFS client, so VM disks work without kernel NFS support.
   return onlyDisks && !kernelHasNfs()
     ? createNfsImagesDriver(config)
     : new NetworkFolder(config, nfsMount(config), host);
@@ -37,7 +37,7 @@ class NetworkFolder implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly layers?: LayeredSnapshots;
   readonly datastore?: Datastore;
-  /** Knows names and paths, and is never asked for more. */
+  /** Local `dir` driver, used only to resolve names and paths. It never accesses the mount. */
   private readonly names: StorageDriver;
   private readonly process: FolderProcess;
 
@@ -70,14 +70,17 @@ class NetworkFolder implements StorageDriver {
   }
 
   /**
-   * Without QEMU's locks: a server keeps those of a node that has failed for up to 90 s, and the guest could not start elsewhere before. Whose a
-   * guest is stands in the configuration.
+   * Disables QEMU's file locking. The server keeps the locks of a failed node for up to 90 s, which would
+   * delay starting the guest on another node. The cluster config already determines which node owns a guest.
    */
   blockSource(name: string): QemuBlockSource {
     return { ...this.names.blockSource(name), locking: 'off' };
   }
 
-  /** Files come by way of the node's own disk: nobody but the other process writes to the server. */
+  /**
+   * Returns undefined, so that uploads are staged on the node's local disk. Only the helper process writes to
+   * the server.
+   */
   async stagingFolder(): Promise<undefined> {
     return undefined;
   }
@@ -144,7 +147,7 @@ function remoteLayers(process: FolderProcess): LayeredSnapshots {
   };
 }
 
-/** Methods of a class do not travel by themselves. */
+/** Copies the callbacks into a plain object, because class methods are not forwarded over IPC. */
 function methodsOf(live: object): object {
   const target = live as Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>;
   const names = ['moved', 'commit', 'stream'].filter((name) => typeof target[name] === 'function');

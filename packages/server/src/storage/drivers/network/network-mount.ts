@@ -1,4 +1,7 @@
-/** Mounts of network storages: when they are made, with which options, and what keeps their empty folders empty. */
+/**
+ * Mounts and unmounts network storages, builds their mount options, and write-protects mount points while
+ * nothing is mounted.
+ */
 import { mkdir, rmdir } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -14,7 +17,7 @@ import { patience } from '../../../util/timeout-factor.ts';
 import type { DriverHost, StorageConfig } from '../../driver.ts';
 import { mountPointOf } from '../../storage-config.ts';
 
-/** How long (ms) a server may take to accept a connection, and to mount. */
+/** Timeouts for connecting to the server and for mounting, in ms. */
 const connectLimit = patience * 3000;
 const mountLimit = patience * 30_000;
 
@@ -22,15 +25,14 @@ interface Description {
   readonly storage: string;
   readonly server: string;
   readonly port: number;
-  /** As it stands in the table of mounts: `server:/export`, `//server/share`. */
+  /** Mount source as shown in the mount table, such as `server:/export` or `//server/share`. */
   readonly source: string;
   readonly point: string;
   readonly program: 'mount.nfs' | 'mount.cifs';
-  /** Called before each mount. */
+  /** Returns the mount options. Called before each mount. */
   readonly options: () => Promise<readonly string[]>;
 }
 
-/** A path without slashes at its end. */
 const withoutEnd = (path: string): string => path.replace(/(?<!\/)\/+$/, '');
 
 const portIn = (options: readonly string[], usual: number): number =>
@@ -42,7 +44,8 @@ const holdsDisks = ({ properties }: StorageConfig): boolean =>
 export function nfsMount(config: StorageConfig): NetworkMount {
   const { server = '', export: folder = '', options = '' } = config.properties;
   const wanted = options.split(',').filter(Boolean);
-  // A guest takes an error for a broken disk; who reads an ISO image is better off with one than waiting for ever.
+  // Use a hard mount for disks, because a guest treats an I/O error as a disk failure. For content such as
+  // ISO images, an error is better than blocking forever.
   const patience = holdsDisks(config) ? ['hard'] : ['soft', 'timeo=100'];
   const host = server.includes(':') ? `[${server}]` : server;
   return new NetworkMount({
@@ -84,14 +87,18 @@ export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount
         username === undefined
           ? ['guest']
           : [`credentials=${await writeCredentials(host, username, domain)}`];
-      // The kernel notices a dead server after two of these intervals; its own are of a minute. QEMU locks bytes of an image that it writes
-      // itself afterwards, which such a server refuses; and no guest runs on two nodes.
+      // The kernel detects a dead server after two echo intervals, and the default interval is one minute.
+      // `nobrl` is needed because QEMU writes to byte ranges that it has locked, which an SMB server rejects.
+      // This is safe, since a guest never runs on two nodes.
       return [...rights, 'echo_interval=10', 'nobrl', 'nosuid', 'nodev', ...version, ...wanted, ...login];
     },
   });
 }
 
-/** A file named here would be read as root, and what it holds sent to the server. */
+/**
+ * Rejects credential options. A credentials file named in them would be read as root and its content sent to
+ * the server.
+ */
 function demandNoLogin(options: readonly string[]): void {
   const login = options.find((one) => /^(cred|pass|user|dom)/i.test(one));
   if (login === undefined) return;
@@ -103,10 +110,12 @@ function demandNoLogin(options: readonly string[]): void {
   );
 }
 
-/** What the kernel calls it. */
+/** Converts an SMB version to the name that the kernel uses. */
 const versionOf = (version: string): string => (version === '3.11' ? '3.1.1' : version);
 
-/** In a file: options stand in the list of processes. */
+/**
+ * Writes the credentials to a file and returns its path. Mount options would be visible in the process list.
+ */
 async function writeCredentials(host: DriverHost, username: string, domain?: string): Promise<string> {
   const lines = [`username=${username}`, `password=${host.secret('password') ?? ''}`];
   if (domain !== undefined) lines.push(`domain=${domain}`);
@@ -123,7 +132,10 @@ export class NetworkMount {
     return this.description.point;
   }
 
-  /** Nothing when it is there. Rejects with 'state' when the server does not answer, or something else is mounted there. */
+  /**
+   * Mounts the share unless it is already mounted. Rejects with 'state' if the server does not respond or
+   * something else is mounted there.
+   */
   async mount(): Promise<void> {
     const { source, point, program, storage } = this.description;
     const present = await this.present();
@@ -143,7 +155,7 @@ export class NetworkMount {
     try {
       await runTool(program, [source, point, '-o', options], { timeout: mountLimit });
     } catch (error) {
-      // Somebody else was faster.
+      // Another process mounted the share concurrently.
       if ((await this.present()) === source) return;
       throw error instanceof ExecError ? this.failed(error) : error;
     }
@@ -151,13 +163,16 @@ export class NetworkMount {
 
   async unmount(): Promise<void> {
     const { point } = this.description;
-    // The path as it is written, never looked up: that would wait for a dead server.
+    // Pass the path as is. Resolving it would block if the server is down.
     if ((await this.present()) !== undefined) await run('umount', [point], { timeout: mountLimit });
     await protect(point, false);
     await rmdir(point).catch(() => {});
   }
 
-  /** What is mounted there, from the kernel's table: no server is asked. */
+  /**
+   * Returns the source mounted at the mount point. Reads the kernel's mount table and does not contact the
+   * server.
+   */
   private async present(): Promise<string | undefined> {
     return (await readMounts()).findLast(({ point }) => point === this.description.point)?.source;
   }
@@ -188,7 +203,7 @@ export class NetworkMount {
   }
 }
 
-/** Rejects when the server does not accept a connection in time. */
+/** Rejects if the server does not accept a connection in time. */
 function canConnect(host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port, timeout: connectLimit }, () => {
@@ -201,8 +216,9 @@ function canConnect(host: string, port: number): Promise<void> {
 }
 
 /**
- * The attribute `immutable` keeps everybody, root too, from writing into the folder while nothing is mounted there: backups
- * would fill the node's own disk. Not every file system has it.
+ * Sets or clears the immutable attribute on a mount point. It stops even root from writing there while
+ * nothing is mounted, so that backups cannot fill the node's local disk. Errors are ignored because not every
+ * file system supports the attribute.
  */
 async function protect(point: string, on: boolean): Promise<void> {
   await run('chattr', [on ? '+i' : '-i', point]).catch(() => {});

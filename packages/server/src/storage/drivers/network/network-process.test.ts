@@ -11,7 +11,7 @@ import type { DriverHost } from '../../driver.ts';
 import { createCifsDriver } from './network-folder.ts';
 import { FolderProcess } from './network-process.ts';
 
-/** Something is mounted there on every Linux; it stands for the folder of a server. */
+/** A mount point that exists on every Linux system, used in place of a network share. */
 const point = '/dev/shm';
 const isMounted = (await readMounts()).some((mount) => mount.point === point);
 const config = (path: string) => ({
@@ -32,7 +32,7 @@ beforeAll(async () => {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    // A native module, which listing an ordinary folder does not load.
+    // This native module is not loaded when listing a regular directory.
     external: ['koffi'],
     logLevel: 'error',
   });
@@ -41,7 +41,7 @@ beforeAll(async () => {
 afterEach(() => files?.end());
 afterAll(() => rm(folder, { recursive: true }));
 
-/** Process ids of the children of this process that work on the storage. */
+/** Returns the PIDs of the storage helper processes spawned by this process. */
 async function workers(): Promise<number[]> {
   const children = await readFile(`/proc/${process.pid}/task/${process.pid}/children`, 'utf8');
   const ids = children.trim().split(' ').map(Number);
@@ -100,7 +100,7 @@ it.skipIf(!isMounted)(
   async () => {
     files = new FolderProcess(config(point));
     await files.call('status', []);
-    // As a process is that waits for the files of a dead server.
+    // Simulate a process that is blocked on a dead server.
     for (const id of await workers()) process.kill(id, 'SIGSTOP');
     const begin = Date.now();
     await expect(files.call('status', [])).rejects.toMatchObject({

@@ -1,4 +1,7 @@
-/** The process that touches the files of one network storage, and how long it is waited for. */
+/**
+ * Manages the helper process that accesses the files of a network storage, and enforces timeouts on its
+ * calls.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -7,7 +10,7 @@ import { RemoteCalls } from '../../../host/ipc/remote-calls.ts';
 import { patience } from '../../../util/timeout-factor.ts';
 import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../driver.ts';
 
-/** Methods of a `dir` driver that touch files. */
+/** `dir` driver methods that access files and therefore run in the helper process. */
 export const remoteMethods = [
   ...(['activate', 'status', 'list', 'info', 'allocate', 'remove', 'resize'] as const),
   ...(['snapshotCreate', 'snapshotDelete', 'snapshotRollback', 'snapshotList', 'snapshotSource'] as const),
@@ -25,7 +28,7 @@ export const remoteLayerMethods = [
 
 type RemoteCall = RemoteMethod | `layers.${keyof LayeredSnapshots}`;
 
-/** How long (ms) an answer may take; a change has to write. */
+/** Timeout for each method, in ms. All other methods write data and use `defaultTimeoutMs`. */
 const limits: Readonly<Partial<Record<RemoteCall, number>>> = {
   activate: 5000,
   status: 5000,
@@ -35,34 +38,43 @@ const limits: Readonly<Partial<Record<RemoteCall, number>>> = {
   snapshotList: 10_000,
 };
 const changeLimit = 600_000;
-/** A busy node needs a while to start the process, which says nothing about the server. */
+/**
+ * Extra time for the first call, in ms. Starting the process can be slow on a busy node even if the server is
+ * healthy.
+ */
 const startLimit = 15_000;
 
-/** A process that nobody has asked for so long (ms) ends; the storage may have another definition by now. */
+/**
+ * The helper process is stopped after this idle time, in ms, since the storage definition may have changed by
+ * then.
+ */
 const idleLimit = 60_000;
 
-/** After a failure nobody waits for the same server again for so long (ms). */
+/** After a timeout, calls fail immediately for this long, in ms. */
 const silence = 10_000;
 
-/** The bundle stands beside that of the daemon; tests that run from the sources name it. */
+/**
+ * Returns the path of the helper bundle, which is next to the daemon's bundle. Tests that run from source
+ * override it.
+ */
 const program = (): string =>
   process.env.RYOKAN_NETWORK_STORAGE ?? fileURLToPath(new URL('./network-storage.js', import.meta.url));
 
 interface Running {
   readonly child: ChildProcess;
   readonly calls: RemoteCalls;
-  /** It has answered before. */
+  /** True once the process has answered a call. */
   isUp: boolean;
 }
 
 export class FolderProcess {
   private running: Running | undefined;
   private silentUntil = 0;
-  /** Calls without an answer yet. */
+  /** Number of calls in flight. */
   private waiting = 0;
   private idle: NodeJS.Timeout | undefined;
 
-  /** `folder`: the storage as one of type `dir`. */
+  /** `folder` is the storage's config, converted to type `dir`. */
   constructor(private readonly folder: StorageConfig) {}
 
   async call(name: RemoteCall, args: readonly unknown[], signal?: AbortSignal): Promise<unknown> {
@@ -72,7 +84,8 @@ export class FolderProcess {
       this.silentUntil = Date.now() + silence;
       this.end(this.offline());
     };
-    // A file that is copied takes as long as it takes; its task can be stopped.
+    // `adopt` has no timeout, because copying a file can take arbitrarily long. Its task can be aborted
+    // instead.
     const limit = patience * ((limits[name] ?? changeLimit) + (running.isUp ? 0 : startLimit));
     const timer = name === 'adopt' ? undefined : setTimeout(late, limit);
     const stop = () => this.end(signal?.reason as Error);
@@ -88,7 +101,7 @@ export class FolderProcess {
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener('abort', stop);
-      // Nobody's end has to wait for a process that has nothing to do.
+      // An idle helper must not keep the parent process alive.
       if (--this.waiting === 0) {
         running.child.unref();
         running.child.channel?.unref();
@@ -97,7 +110,10 @@ export class FolderProcess {
     }
   }
 
-  /** Not waited for: who touches the files of a dead server may be past ending. */
+  /**
+   * Kills the helper without waiting for it to exit, since a process that is blocked on a dead server may be
+   * unkillable.
+   */
   end(reason: Error = new Error('the storage was deactivated')): void {
     const ended = this.running;
     this.running = undefined;

@@ -1,6 +1,7 @@
 /**
- * Storage type `nfs` on a node whose kernel cannot mount: disks of VMs alone, which QEMU reads and writes by its own NFS
- * client. Names and places are those of the mounted storage, so that both kinds of nodes can share it.
+ * Driver for the `nfs` storage type on nodes whose kernel has no NFS support. It handles only VM disks, which
+ * QEMU accesses with its built-in NFS client. Names and layout match the mounted variant, so both kinds of
+ * nodes can share a storage.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -37,7 +38,7 @@ import { stagingPrefix } from '../../uploads/staging.ts';
 import { withVolumeRules } from '../../volumes.ts';
 import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';
 
-/** Whether this node's kernel has NFS, loaded or as a module. */
+/** Returns true if the kernel supports NFS, either already loaded or as an available module. */
 export function kernelHasNfs(): boolean {
   if (/\tnfs4?$/m.test(readFileSync('/proc/filesystems', 'utf8'))) return true;
   const modules = `/lib/modules/${release()}/modules.dep`;
@@ -121,7 +122,7 @@ class NfsImages implements StorageDriver {
     const format = request.format as ImageFormat;
     const folder = `images/${vmid}`;
     await this.asked(this.client.makeFolder(folder, 0o711));
-    // Whole before it has its name, as on a mounted storage.
+    // Create the image under a staging name so that it appears only when complete, as on a mounted storage.
     const staged = `${folder}/${stagingPrefix}${randomBytes(8).toString('hex')}.${format}`;
     try {
       const plain = format === 'luks' ? 'raw' : format;
@@ -193,7 +194,7 @@ class NfsImages implements StorageDriver {
     return renamed;
   }
 
-  // The capabilities let nobody come to these.
+  // The declared capabilities prevent these methods from being called.
   makeBase = this.missing('clones');
   linkedClone = this.missing('clones');
   adopt = this.missing('files');
@@ -203,7 +204,7 @@ class NfsImages implements StorageDriver {
     return undefined;
   }
 
-  /** Gives a file the wanted name, or the next free one; it keeps the old one as well. */
+  /** Hard-links a file to the requested name or the next free one. The old name remains. */
   private async claim(
     path: string,
     vmid: number,
@@ -283,7 +284,10 @@ class NfsImages implements StorageDriver {
     };
   }
 
-  /** A server that is gone makes the storage offline; what it refuses keeps its code. */
+  /**
+   * Translates errors from the NFS client. Connection failures report the storage as offline, and a full disk
+   * becomes 'no-space'. Other NFS errors keep their code.
+   */
   private async asked<T>(work: Promise<T>): Promise<T> {
     try {
       return await work;
@@ -306,7 +310,7 @@ class NfsImages implements StorageDriver {
 
 const codeOf = (error: unknown): string | undefined => (error instanceof NfsError ? error.code : undefined);
 
-/** The image of this name; linked clones are for nodes that mount. */
+/** Parses an image name. Rejects linked clones, which are supported only on nodes that mount the share. */
 function parse(name: string): ImageName {
   const image = parseVolumeName(name);
   if (image.kind === 'image' && image.folder && !image.base && image.format !== 'subvol') return image;

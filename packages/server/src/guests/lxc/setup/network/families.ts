@@ -1,20 +1,22 @@
-/** What a network device's `ip`, `gw`, `ip6` and `gw6` ask for, in the terms of all the formats. */
+/**
+ * Converts a network device's `ip`, `gw`, `ip6` and `gw6` into a form shared by all network config formats.
+ */
 import { BlockList } from 'node:net';
 import type { ContainerNet } from '../setup.ts';
 
 export interface AddressPlan {
   readonly family: 'inet' | 'inet6';
-  /** `auto`: addresses that routers announce, of IPv6 only. */
+  /** `auto` uses router advertisements and applies to IPv6 only. */
   readonly method: 'static' | 'dhcp' | 'auto' | 'manual';
-  /** Of method static. */
+  /** Set only for the `static` method. */
   readonly address?: string;
   readonly prefix?: number;
   readonly gateway?: string;
-  /** The gateway stands outside the network device's own network and needs a route of its own. */
+  /** True if the gateway is outside the device's subnet and needs its own route. */
   readonly gatewayOutside?: boolean;
 }
 
-/** One plan for IPv4 and one for IPv6; a family that is not spoken of is absent, but never both. */
+/** Returns one plan per configured address family. If neither is configured, returns a manual IPv4 plan. */
 export function addressPlans({ ip, gw, ip6, gw6 }: ContainerNet): AddressPlan[] {
   const plans = [
     ...(ip === undefined ? [] : [planOf('inet', ip, gw)]),
@@ -34,7 +36,7 @@ function planOf(family: AddressPlan['family'], text: string, gateway: string | u
   const kind = family === 'inet' ? 'ipv4' : 'ipv6';
   const network = new BlockList();
   network.addSubnet(address, prefix, kind);
-  // Every network device has the link-local network.
+  // The link-local network is reachable from every device.
   if (kind === 'ipv6') network.addSubnet('fe80::', 10, kind);
   return {
     family,
@@ -46,7 +48,7 @@ function planOf(family: AddressPlan['family'], text: string, gateway: string | u
   };
 }
 
-/** 24 -> 255.255.255.0 */
+/** Converts a prefix length to a netmask, such as 24 to 255.255.255.0. */
 export function netmask(prefix: number): string {
   const mask = prefix === 0 ? 0 : (0xffffffff << (32 - prefix)) >>> 0;
   return [24, 16, 8, 0].map((shift) => (mask >>> shift) & 255).join('.');

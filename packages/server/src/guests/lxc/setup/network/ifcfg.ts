@@ -1,4 +1,4 @@
-/** Network scripts of Red Hat's kind, /etc/sysconfig/network-scripts: CentOS and RHEL up to 8. */
+/** Red Hat network scripts in /etc/sysconfig/network-scripts, used by CentOS and RHEL up to version 8. */
 import type { NameService } from '../../../../host/net/resolv-conf.ts';
 import { nameServiceOf } from '../names.ts';
 import type { ContainerNet } from '../setup.ts';
@@ -16,7 +16,8 @@ export const ifcfg: Step = ({ files, config }) => {
     const text = `${gateway} dev ${net.name}\ndefault via ${gateway} dev ${net.name}\n`;
     return gatewayOutside ? [[net.name, text] as const] : [];
   });
-  // Before the others, which remove every file of ours that is not theirs.
+  // Write the route files first, because `writeNetDeviceFiles` removes every other generated file in the
+  // directory.
   writeRouteFiles(files, folder, 'route-', Object.fromEntries(routes));
   writeNetDeviceFiles(files, folder, Object.fromEntries(devices));
   // The scripts do nothing without this line.
@@ -38,7 +39,7 @@ export function ifcfgText(net: ContainerNet, { servers, search }: NameService): 
     ...(ip6.method === 'dhcp' ? ['DHCPV6C=yes'] : []),
     ...(ip6.address === undefined ? [] : [`IPV6ADDR=${ip6.address}/${ip6.prefix}`]),
     ...(ip6.gateway === undefined ? [] : [`IPV6_DEFAULTGW=${ip6.gateway}%${net.name}`]),
-    // The scripts write them into /etc/resolv.conf.
+    // The network scripts copy the DNS settings into /etc/resolv.conf.
     ...servers.map((server, at) => `DNS${at + 1}=${server}`),
     ...(search.length > 0 ? [`DOMAIN="${search.join(' ')}"`] : []),
   ];

@@ -1,6 +1,7 @@
 /**
- * /etc/network/interfaces, interfaces(5): Debian, Devuan, Alpine. The container's network devices stand in a section of
- * ours; what a person added to their stanzas (`post-up` and so on) moves along, everything else stays where it is.
+ * Writes /etc/network/interfaces (interfaces(5)) for Debian, Devuan and Alpine. The container's network
+ * devices go into the managed section. Options that the user added to their stanzas, such as `post-up`, are
+ * carried over, and everything else stays in place.
  */
 import { aroundSection, section, withSection } from '../marked-section.ts';
 import type { ContainerNet } from '../setup.ts';
@@ -14,15 +15,16 @@ export const ifupdown: Step = ({ files, config, ostype, first }) => {
     files.tree.link('/etc/runlevels/boot/networking', service);
 };
 
-/** A line that begins a stanza, with the lines that follow it. */
+/** The first line of a stanza and the lines that follow it. */
 interface Stanza {
   readonly head: string;
   readonly body: readonly string[];
 }
 
 /**
- * Proxmox VE puts the routes to a gateway outside the network between the same marks that it uses for whole sections,
- * but inside a stanza. They follow from the configuration; lines behind them are the user's and belong to that stanza.
+ * Removes the routes to an off-subnet gateway that Proxmox VE writes inside a stanza, between the same
+ * markers that it uses for whole sections. These routes are regenerated from the config. Any lines after them
+ * are the user's and belong to that stanza.
  */
 const withoutMarkedRoutes = (text: string): string =>
   text.replace(
@@ -30,7 +32,10 @@ const withoutMarkedRoutes = (text: string): string =>
     '',
   );
 
-/** Alpine's ifup knows neither routers nor DHCP for IPv6, so its `kernelOnly` leaves both to the kernel. */
+/**
+ * Returns the updated interfaces file. `kernelOnly` leaves dynamic IPv6 configuration to the kernel, because
+ * Alpine's ifup supports neither router advertisements nor DHCPv6.
+ */
 export function interfacesText(present: string, nets: readonly ContainerNet[], kernelOnly = false): string {
   const text = withoutMarkedRoutes(present);
   const names = new Set(nets.map(({ name }) => name));
@@ -57,7 +62,10 @@ export function interfacesText(present: string, nets: readonly ContainerNet[], k
   return withSection(theirs, content, 'bottom');
 }
 
-/** Takes a file apart without losing a character; what comes before the first stanza is one with an empty head. */
+/**
+ * Splits a file into stanzas without losing any text. Text before the first stanza becomes a stanza with an
+ * empty head.
+ */
 function stanzas(text: string): Stanza[] {
   const found: { head: string; body: string[] }[] = [{ head: '', body: [] }];
   for (const line of text.split(/(?<=\n)/)) {
@@ -74,7 +82,10 @@ function stanzas(text: string): Stanza[] {
 
 const words = (line: string): string[] => line.trim().split(/\s+/);
 
-/** `auto eth0 eth1` without the network devices that have their own line; nothing when none is left. */
+/**
+ * Removes the managed devices, which get their own lines, from a line such as `auto eth0 eth1`. Returns an
+ * empty string if no device remains.
+ */
 function withoutNetDevices(head: string, names: ReadonlySet<string>): string {
   const [kind = '', ...netDevices] = words(head);
   if (!/^(auto|allow-\S+)$/.test(kind)) return head;
@@ -83,12 +94,12 @@ function withoutNetDevices(head: string, names: ReadonlySet<string>): string {
   return left.length === 0 ? '' : `${[kind, ...left].join(' ')}\n`;
 }
 
-/** Options that follow from the configuration. */
+/** Matches the options that are generated from the container config. */
 const ourOptions = /^\s*(address|netmask|broadcast|network|gateway)\s/;
 
 /**
- * Without the four lines that lead to a gateway outside the network (gatewayRoutes). Only all four together are ours:
- * any other route was added by the user.
+ * Removes the four lines that `gatewayRoutes` generates for an off-subnet gateway. They are removed only if
+ * all four are present, because any other route was added by the user.
  */
 function withoutGatewayRoutes(lines: readonly string[]): string[] {
   const normal = (line: string) => line.trim().replace(/\s+/g, ' ');
@@ -112,7 +123,7 @@ function gatewayRoutes(route: string, gateway: string, device: string): string[]
   ];
 }
 
-/** Options of a network device's stanzas that somebody else wrote, by `eth0 inet`. */
+/** Collects user-added stanza options, keyed by device and family, such as `eth0 inet`. */
 class Extras {
   private readonly lines = new Map<string, string[]>();
 

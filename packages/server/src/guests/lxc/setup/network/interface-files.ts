@@ -1,13 +1,13 @@
-/** Network files of which each belongs to one network device and is ours as a whole. */
+/** Writes per-device network config files that Ryokan generates entirely. */
 import { withSection } from '../marked-section.ts';
 import type { SetupFiles } from '../setup-files.ts';
 import type { WriteOptions } from '../tree.ts';
 
-/** First line of each: by it we know those of network devices that are gone. */
+/** First line of every generated file. It is used to recognize the files of removed devices. */
 const heading =
   "# Written from the container's configuration at each start. To keep your own: .pve-ignore.<this file>\n";
 
-/** Makes the folder hold these files (name to text) of ours and no others of ours. */
+/** Writes the `wanted` files (name to content) and removes all other generated files from the directory. */
 export function writeNetDeviceFiles(
   files: SetupFiles,
   folder: string,
@@ -23,8 +23,8 @@ export function writeNetDeviceFiles(
 }
 
 /**
- * Files `<prefix><device>` with routes: ours stand in a section, the user's around it. A file that an earlier version
- * wrote as a whole becomes such a section.
+ * Writes the route files `<prefix><device>`. Generated routes go into the managed section, and user routes
+ * outside it are kept. A file that an earlier version generated entirely is converted to this form.
  */
 export function writeRouteFiles(
   files: SetupFiles,

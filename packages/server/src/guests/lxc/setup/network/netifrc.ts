@@ -1,4 +1,4 @@
-/** Gentoo's netifrc, /etc/conf.d/net, and its own place of the host name. */
+/** Writes Gentoo's netifrc config (/etc/conf.d/net) and its Gentoo-specific host name file. */
 import { shortName } from '../names.ts';
 import type { ContainerNet } from '../setup.ts';
 import type { Step } from '../step.ts';
@@ -29,6 +29,6 @@ function netDeviceText(net: ContainerNet): string {
 function configOf({ family, method, address, prefix }: AddressPlan): string {
   if (method === 'static') return `${address}/${prefix}`;
   if (method === 'dhcp') return family === 'inet' ? 'dhcp' : 'dhcpv6';
-  // The kernel takes announced addresses by itself.
+  // The kernel configures addresses from router advertisements on its own.
   return 'null';
 }

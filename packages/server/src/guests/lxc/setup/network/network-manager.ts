@@ -1,4 +1,7 @@
-/** NetworkManager's key files, nm-settings-keyfile(5): Fedora, RHEL and its kin from 9 on, newer openSUSE. */
+/**
+ * Writes NetworkManager keyfiles (nm-settings-keyfile(5)) for Fedora, RHEL 9 and later with its derivatives,
+ * and newer openSUSE.
+ */
 import { isIP } from 'node:net';
 import type { NameService } from '../../../../host/net/resolv-conf.ts';
 import { nameServiceOf } from '../names.ts';
@@ -10,17 +13,20 @@ import { writeNetDeviceFiles } from './interface-files.ts';
 export const networkManager: Step = ({ files, config }) => {
   const names = nameServiceOf(config);
   const wanted = config.nets.map((net) => [`${net.name}.nmconnection`, keyfileText(net, names)] as const);
-  // Others could read passwords in such files, so NetworkManager refuses those that are open to others.
+  // Keyfiles can contain passwords, so NetworkManager rejects any that other users can access.
   writeNetDeviceFiles(files, '/etc/NetworkManager/system-connections', Object.fromEntries(wanted), {
     mode: 0o600,
   });
 };
 
-/** NetworkManager writes /etc/resolv.conf itself, from what its connections say, so that they name the DNS servers. */
+/**
+ * Returns the keyfile of a device. It includes the DNS servers, because NetworkManager generates
+ * /etc/resolv.conf from its connections.
+ */
 export function keyfileText(net: ContainerNet, names: NameService): string {
   const lines = [
     ...['[connection]', `id=${net.name}`, 'type=ethernet', `interface-name=${net.name}`],
-    // Before connections that the template brings for any network device.
+    // Take priority over catch-all connections shipped in the template.
     ...['autoconnect=true', 'autoconnect-priority=100', ''],
     ...['[ipv4]', ...familyLines(planFor(net, 'inet'), names), ''],
     ...['[ipv6]', 'addr-gen-mode=eui64', ...familyLines(planFor(net, 'inet6'), names)],
@@ -45,7 +51,7 @@ function familyLines(plan: AddressPlan, names: NameService): string[] {
   ];
 }
 
-/** Each family names the servers that have an address of it. */
+/** Returns the DNS settings of one address family, with only the servers of that family. */
 function dnsLines(family: AddressPlan['family'], { servers, search }: NameService): string[] {
   const own = servers.filter((server) => isIP(server.replace(/%.*$/, '')) === (family === 'inet' ? 4 : 6));
   if (own.length === 0) return [];

@@ -1,4 +1,7 @@
-/** systemd-networkd, systemd.network(5): Arch, NixOS, newer Ubuntu, and others where nothing else is installed. */
+/**
+ * Writes systemd-networkd files (systemd.network(5)) for Arch, NixOS, newer Ubuntu, and systems that have no
+ * other network manager.
+ */
 import { msg } from '@ryokan/api/text.ts';
 import type { ContainerNet } from '../setup.ts';
 import type { Step } from '../step.ts';
@@ -8,7 +11,7 @@ import { writeNetDeviceFiles } from './interface-files.ts';
 const folder = '/etc/systemd/network';
 
 export const networkd: Step = ({ files, config, ostype, first, log }) => {
-  // NixOS may have its own files there, as links into a store that nobody may write to.
+  // On NixOS, these directories may be symlinks into the read-only Nix store.
   if (
     ostype === 'nixos' &&
     [folder, '/etc/systemd'].some((path) => files.tree.kind(path, false) === 'link')
@@ -23,7 +26,7 @@ export const networkd: Step = ({ files, config, ostype, first, log }) => {
   const wanted = config.nets.map((net) => [`${net.name}.network`, networkText(net)] as const);
   writeNetDeviceFiles(files, folder, Object.fromEntries(wanted));
   if (files.has('/etc/netplan')) {
-    // Its files would come first; an empty one of the same name in /etc hides them.
+    // Netplan's generated files would take precedence, so mask them with files of the same name in /etc.
     for (const { name } of config.nets) files.tree.link(`${folder}/10-netplan-${name}.network`, '/dev/null');
   }
   const unit = '/usr/lib/systemd/system/systemd-networkd.service';
@@ -40,7 +43,7 @@ export function networkText(net: ContainerNet): string {
     `IPv6AcceptRA=${fromRouters ? 'yes' : 'no'}`,
     ...[ip, ip6].flatMap(addressLines),
     ...[ip, ip6].flatMap(outsideRoute),
-    // Announced or not: the server is asked.
+    // Query the DHCPv6 server even if there is no router advertisement.
     ...(ip6.method === 'dhcp' ? ['', '[DHCPv6]', 'WithoutRA=solicit'] : []),
   ];
   return `${lines.join('\n')}\n`;

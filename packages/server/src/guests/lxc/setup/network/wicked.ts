@@ -1,4 +1,4 @@
-/** wicked's files, ifcfg(5) and ifroute(5) of SUSE: openSUSE Leap 15, SLES 15. */
+/** Writes wicked config files (SUSE's ifcfg(5) and ifroute(5)) for openSUSE Leap 15 and SLES 15. */
 import type { ContainerNet } from '../setup.ts';
 import type { Step } from '../step.ts';
 import { addressPlans, planFor } from './families.ts';
@@ -8,7 +8,8 @@ export const wicked: Step = ({ files, config }) => {
   const folder = '/etc/sysconfig/network';
   const devices = config.nets.map((net) => [`ifcfg-${net.name}`, ifcfgText(net)] as const);
   const routes = config.nets.map((net) => [net.name, routesText(net)] as const);
-  // Before the others, which remove every file of ours that is not theirs.
+  // Write the route files first, because `writeNetDeviceFiles` removes every other generated file in the
+  // directory.
   writeRouteFiles(files, folder, 'ifroute-', Object.fromEntries(routes));
   writeNetDeviceFiles(files, folder, Object.fromEntries(devices));
 };
@@ -24,8 +25,8 @@ export function ifcfgText(net: ContainerNet): string {
 }
 
 /**
- * One word for both families: the addresses of the file are set with each of them, and `static` and `dhcp4` leave the
- * IPv6 addresses that routers announce to the kernel.
+ * Returns the BOOTPROTO value, which covers both address families. Static addresses in the file apply with
+ * every value. `static` and `dhcp4` leave IPv6 router advertisements to the kernel.
  */
 function bootproto(net: ContainerNet, fixed: boolean): string {
   const [ip, ip6] = [planFor(net, 'inet').method, planFor(net, 'inet6').method];
@@ -35,7 +36,10 @@ function bootproto(net: ContainerNet, fixed: boolean): string {
   return ip6 === 'auto' ? 'auto6' : 'none';
 }
 
-/** Destination, gateway, netmask, interface; `-` for none. */
+/**
+ * Returns the ifroute lines. The columns are destination, gateway, netmask and interface, with `-` for an
+ * empty column.
+ */
 function routesText(net: ContainerNet): string {
   return addressPlans(net)
     .flatMap(({ family, gateway, gatewayOutside }) => {

@@ -1,12 +1,12 @@
 /**
- * Block nodes of a drive, from the guest down:
+ * Builds the block nodes of a drive. From the guest device downward, they are:
+ * - `drive-scsi0`: throttle filter. It is always present on a disk so that limits can be set at runtime.
+ * - `format-scsi0`: image format. Block jobs and snapshots operate here, below the node that the device is
+ *   attached to.
+ * - `file-scsi0`: file, block device or network protocol.
  *
- *     drive-scsi0   throttle filter (disks only): always there, so that limits can be set while the guest runs
- *     format-scsi0  image format: block jobs and snapshots happen here, below the name that the device holds on to
- *     file-scsi0    file, device or network protocol
- *
- * A CD-ROM drive has no filter: drive-ide2 is its format node, exchanged with the disc. Nor has a disk that answers the
- * guest's SCSI commands itself.
+ * CD-ROM drives and SCSI passthrough disks have no filter. For a CD-ROM drive, `drive-ide2` is the format
+ * node and is replaced on a media change.
  */
 
 import type { QemuDrive } from '@ryokan/api/schema/qemu-drive.ts';
@@ -18,29 +18,32 @@ import { cannot, type Guest, notProvided, notSupported } from '../context.ts';
 import type { ConfiguredDrive } from '../drive-options.ts';
 import type { ResolvedVolume } from '../host-input.ts';
 
-/** Options that every node of a drive has to agree on. */
+/** Options that must be the same on all nodes of a drive. */
 interface NodeOptions {
   readonly [option: string]: JsonObject[string];
 }
 
-/** Sources that are opened by the kernel on this node and take the option `aio`. */
+/** Block drivers that do their I/O through the local kernel and accept the `aio` option. */
 const localDrivers = new Set(['file', 'host_device', 'host_cdrom']);
 
-/** The lowest node: how to reach the volume. */
+/** Returns the protocol node, the bottom node that accesses the volume. */
 export function fileNode(volume: ResolvedVolume, name: string, options: NodeOptions): JsonObject {
   return { ...volume.source, 'node-name': name, ...options };
 }
 
-/** What a drive needs before its device: the group of its limits (not for CD-ROM drives), then its block nodes. */
+/**
+ * QEMU objects that must exist before a drive's device is added. The throttle group comes first (CD-ROM
+ * drives have none), then the block nodes.
+ */
 export interface DriveNodes {
   readonly throttleGroup?: { readonly id: string; readonly limits: JsonObject };
-  /** Options of blockdev-add; its name is `drive-<key>` when QEMU starts. */
+  /** Arguments for `blockdev-add`. The node is named `drive-<key>` when QEMU starts. */
   readonly root: JsonObject;
 }
 
 /**
- * Whether the guest's SCSI commands go to the disk itself (`scsiblock`). Only a disk of the node can answer them; for any
- * other volume the option means nothing.
+ * Returns true if the guest's SCSI commands are passed through to the disk (`scsiblock`). This works only for
+ * a SCSI disk of the host. The option has no effect on other volumes.
  */
 export const passesCommands = (volume: ResolvedVolume | undefined, { scsiblock, file }: QemuDrive): boolean =>
   scsiblock === true &&
@@ -48,7 +51,7 @@ export const passesCommands = (volume: ResolvedVolume | undefined, { scsiblock, 
   volume?.source.driver === 'host_device' &&
   volume.scsiDisk !== false;
 
-/** Adds the nodes of a drive; the device then uses `drive-<key>`. Nothing for an empty CD-ROM drive. */
+/** Adds the block nodes of a drive, rooted at `drive-<key>`. Adds nothing for an empty CD-ROM drive. */
 export function addDriveNodes(guest: Guest, drive: ConfiguredDrive, args: DeviceSink): void {
   if (drive.empty) return;
   const volume = guest.host.volumes[drive.key];
@@ -64,7 +67,10 @@ export function addDriveNodes(guest: Guest, drive: ConfiguredDrive, args: Device
   args.blockdev(root);
 }
 
-/** The same nodes for a guest that runs: `object-add` the group, then `blockdev-add` the root. */
+/**
+ * Returns the throttle group and block nodes of a drive. To hotplug them, pass the group to `object-add` and
+ * then the root to `blockdev-add`.
+ */
 export function driveNodes(
   drive: ConfiguredDrive,
   volume: ResolvedVolume,
@@ -75,7 +81,7 @@ export function driveNodes(
   if (options.snapshot)
     throw notSupported(key, msg('qemu.snapshotOption')`snapshot=1 (discarding all writes) is not supported`);
   const { root: format, file } = names;
-  // The filter passes no commands through.
+  // The throttle filter does not pass SCSI commands through.
   if (drive.cdrom || passesCommands(volume, options))
     return { root: imageNodes(drive, volume, { format, file }, ioUring) };
   const id = throttleGroupOf(names.root);
@@ -97,7 +103,10 @@ const firstNames = (key: string): NodeNames => ({
   file: `file-${key}`,
 });
 
-/** An image and the file below it, with the drive's options and names of the caller's choice (31 bytes at most). */
+/**
+ * Returns the format node and its file node with the drive's options. The caller chooses the node names,
+ * which are limited to 31 bytes.
+ */
 export function imageNodes(
   drive: ConfiguredDrive,
   volume: ResolvedVolume,
@@ -118,8 +127,9 @@ export function imageNodes(
 }
 
 /**
- * An image with the layers that it rests on inside: `format-scsi0-2`, `format-scsi0-3`, … A layer that QEMU found by
- * itself could neither be renamed nor merged while the guest runs.
+ * Returns an image node with its backing chain nested inside it, named `format-scsi0-2`, `format-scsi0-3` and
+ * so on. The chain is explicit because a backing image that QEMU opens implicitly cannot be renamed or merged
+ * while the VM runs.
  */
 export function layeredImage(
   key: string,
@@ -134,10 +144,14 @@ export function layeredImage(
   return [image(volume, names), ...nodes].reduceRight((backing, upper) => ({ ...upper, backing }));
 }
 
-/** Cache, discard and write protection hold for the whole chain; each node checks its own. */
+/**
+ * Returns the cache, discard and read-only options. They must be set on every node in the chain, because each
+ * node checks only its own.
+ */
 function commonOptions(drive: ConfiguredDrive, volume: ResolvedVolume): NodeOptions {
   const { discard } = drive.options;
-  // Discs are read again and again, often by several guests: the node's page cache helps. Disks are the guest's own.
+  // CD-ROM images are read repeatedly, often by several VMs, so they benefit from the host's page cache.
+  // Disks are used by a single VM and bypass it.
   const cache = drive.options.cache ?? (drive.cdrom ? 'writeback' : 'none');
   const direct = (cache === 'none' || cache === 'directsync') && volume.directIo !== false;
   return {
@@ -168,7 +182,7 @@ function detectZeroes(drive: ConfiguredDrive): NodeOptions {
 
 const mib = 1024 * 1024;
 
-/** What is limited: the word in QEMU's options and the endings of the configuration's keys. */
+/** Pairs of the I/O direction in QEMU's option names and the matching suffix in config keys. */
 const directions = [
   ['total', ''],
   ['read', '_rd'],
@@ -176,8 +190,9 @@ const directions = [
 ] as const;
 
 /**
- * The limits of a drive as QEMU's ThrottleLimits (bytes or operations a second; lengths in seconds). Also what goes to
- * `qom-set limits` of its group when they change while the guest runs (throttle-group.ts).
+ * Converts a drive's I/O limits to QEMU's `ThrottleLimits`. Rates are in bytes or operations per second, and
+ * burst lengths are in seconds. The result is also passed to `qom-set limits` when the limits change at
+ * runtime (throttle-group.ts).
  */
 export function throttleLimits(key: string, options: QemuDrive): { readonly [limit: string]: number } {
   const limits: Record<string, number> = {};

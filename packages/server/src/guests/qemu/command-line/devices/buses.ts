@@ -1,4 +1,7 @@
-/** PCI buses with their controllers. They stand in every guest, used or not, so that devices can be plugged in later. */
+/**
+ * Adds PCI buses and their controllers. Every VM has them, even if unused, so that devices can be hotplugged
+ * later.
+ */
 import { qemuHostpciKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { hostpciFields } from '@ryokan/api/schema/qemu-options.ts';
 import { optionOf } from '../../config.ts';
@@ -17,7 +20,7 @@ export function addBuses(guest: Guest, args: Arguments): void {
   }
 }
 
-/** Bridges below pci.0: those that the board does not bring. */
+/** Returns the numbers of the bridges to add below pci.0, excluding those that the board already provides. */
 function bridgesOf(guest: Guest): number[] {
   const board = guest.chipset === 'q35' && guest.hardware === 2;
   return [
@@ -35,8 +38,9 @@ function needsBus4(guest: Guest): boolean {
 }
 
 /**
- * Q35 has PCI Express on its root bus. Four root ports take passed-through devices; classic PCI buses behind a DMI bridge
- * take all others, so that both chipsets share one table of places.
+ * Adds the Q35 board devices. The root bus is PCI Express, with four root ports for passthrough devices. All
+ * other devices go on conventional PCI buses behind a DMI bridge, so that both chipsets can share one PCI
+ * address table.
  */
 function addQ35Board(guest: Guest, args: Arguments): void {
   addUsb2(args, { id: 1, bus: 'pcie.0', slot: 0x1d });
@@ -56,7 +60,10 @@ function addQ35Board(guest: Guest, args: Arguments): void {
   }
 }
 
-/** One of the two USB 2 controllers of an ICH9, with its companions for older devices: `ehci` and `ehci-2`. */
+/**
+ * Adds one of the two ICH9 USB 2 controllers (`ehci` or `ehci-2`) with its UHCI companion controllers for USB
+ * 1 devices.
+ */
 export function addUsb2(
   args: Arguments,
   { id, bus, slot }: { readonly id: 1 | 2; readonly bus: string; readonly slot: number },
@@ -76,10 +83,10 @@ export function addUsb2(
   }
 }
 
-/** `ich9-pcie-port-1` … on the root bus, each for one passed-through device. */
+/** Adds the root port `ich9-pcie-port-<number>` to the root bus. Each port takes one passthrough device. */
 function addRootPort(guest: Guest, number: number, addr: string, args: Arguments): void {
   const speed: Record<string, OptionValue> = { 'x-speed': 16, 'x-width': 32 };
-  // Older machines had an older port.
+  // Machine versions before 4.0 use the ioh3420 root port.
   const older = guest.hardware === 2 && !isAtLeast(guest.version, 4, 0) && number <= boardPorts;
   args.device(older ? 'ioh3420' : 'pcie-root-port', {
     id: `ich9-pcie-port-${number}`,
@@ -94,10 +101,16 @@ function addRootPort(guest: Guest, number: number, addr: string, args: Arguments
 
 const boardPorts = 4;
 
-/** Slots of the root bus on which Windows 7 looks for passed-through PCI Express devices: it finds none behind a port. */
+/**
+ * Root bus slots for PCI Express passthrough devices in Windows 7, which does not detect devices behind a
+ * root port.
+ */
 const windows7Slots = [16, 17, 18, 19, 9, 10, 11, 12, 13, 14, 15, 21, 22, 23, 24, 25];
 
-/** The place of the passed-through PCI Express device hostpci<index>, with its port where the board has none for it. */
+/**
+ * Returns the PCI address of the PCI Express passthrough device `hostpci<index>`. Adds a root port if the
+ * board has none for the device.
+ */
 export function expressPlace(guest: Guest, index: number, args: Arguments): Required<PciPlace> {
   const number = index + 1;
   const place = { bus: `ich9-pcie-port-${number}`, addr: '0x0' };
@@ -108,7 +121,7 @@ export function expressPlace(guest: Guest, index: number, args: Arguments): Requ
   if (guest.windowsVersion === 7) return { bus: 'pcie.0', addr: hex(windows7Slots[index] ?? 0) };
   if (number > boardPorts) {
     const first = number - ((number - boardPorts - 1) % functionsOfSlot);
-    // Without a first function, guests look for no other ones in a slot.
+    // Guests scan the other functions of a slot only if function 0 is present.
     if (first !== number && !hasExpressDevice(guest, first - 1, index)) addFurtherPort(guest, first, args);
     addFurtherPort(guest, number, args);
   }
@@ -117,18 +130,24 @@ export function expressPlace(guest: Guest, index: number, args: Arguments): Requ
 
 const functionsOfSlot = 8;
 
-/** Ports 5 to 12 are the functions of one slot, the others those of the next. */
+/**
+ * Adds a root port beyond the four on the board. Ports 5 to 12 are the functions of one slot, and higher
+ * ports use the next slot.
+ */
 function addFurtherPort(guest: Guest, number: number, args: Arguments): void {
   const position = number - boardPorts - 1;
   const slot = hex(0x10 + Math.floor(position / functionsOfSlot));
   addRootPort(guest, number, `${slot}.0x${position % functionsOfSlot}`, args);
 }
 
-/** Whether one of the devices from hostpci<first> up to before hostpci<end> has brought its port already. */
+/**
+ * Returns true if a device from `hostpci<first>` up to but excluding `hostpci<end>` uses PCI Express, and so
+ * has already added its port.
+ */
 const hasExpressDevice = ({ config }: Guest, first: number, end: number): boolean =>
   qemuHostpciKeys.slice(first, end).some((key) => optionOf(config, key, hostpciFields)?.pcie);
 
-/** Further ports of hardware version 1: a slot for each. */
+/** Adds an extra root port for hardware version 1, where each port has its own slot. */
 function addFirstRootPort(number: number, args: Arguments): void {
   args.device('pcie-root-port', {
     id: `ich9-pcie-port-${number}`,

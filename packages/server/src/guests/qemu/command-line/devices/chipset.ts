@@ -1,4 +1,4 @@
-/** Machine types: which chipset, and whether this QEMU has the version. */
+/** Determines the chipset of a machine type and checks that the installed QEMU supports its version. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
@@ -7,7 +7,10 @@ import { configuredMachine } from '../machine-version.ts';
 
 export type Chipset = 'i440fx' | 'q35';
 
-/** A machine type as QEMU names it: without the `+pveN` and `.pxe` that configurations of Proxmox VE may carry. */
+/**
+ * Converts a machine type to QEMU's spelling. Strips the `+pveN` and `.pxe` suffixes that Proxmox VE configs
+ * may contain.
+ */
 export function qemuType(type: string): string {
   const plain = type.replace(/\.pxe$/, '').replace(/\+pve\d+$/, '');
   return plain.replace(/^pc-(?=\d)/, 'pc-i440fx-');
@@ -27,7 +30,7 @@ export function chipsetOf(config: QemuConfig): Chipset {
   return type === 'q35' || type.startsWith('pc-q35') ? 'q35' : 'i440fx';
 }
 
-/** Refuses a machine version that the installed QEMU does not have yet. */
+/** Throws if the machine version is newer than the installed QEMU. */
 export function checkMachineVersion(type: string, installed: readonly [number, number]): void {
   const match = /-(\d+)\.(\d+)/.exec(type);
   if (!match) return;

@@ -1,4 +1,4 @@
-/** -cpu and -smp. */
+/** Builds the `-cpu` and `-smp` arguments. */
 
 import type { QemuCpu } from '@ryokan/api/schema/qemu-options.ts';
 import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -12,8 +12,9 @@ import { isNewer } from '../machine-pin.ts';
 import { hasGraphicsCard } from './extras.ts';
 
 /**
- * Models by instruction set level that this QEMU does not name itself: the levels of the x86-64 psABI (section 3.1.1),
- * and v2 with AES, which every server processor since 2010 has. All grow from qemu64.
+ * Flags of the x86-64 microarchitecture levels (psABI section 3.1.1), for which QEMU has no named models.
+ * There is also a v2 variant with AES, which every server CPU since 2010 supports. All of them are based on
+ * qemu64.
  */
 const v2 = ['cx16', 'lahf-lm', 'popcnt', 'pni', 'ssse3', 'sse4.1', 'sse4.2'];
 const v2aes = [...v2, 'aes'];
@@ -26,7 +27,7 @@ const levels: Readonly<Record<string, readonly string[]>> = {
   'x86-64-v4': v4,
 };
 
-/** What helps Windows under KVM (QEMU's docs/system/i386/hyperv.rst). */
+/** Hyper-V enlightenments for Windows guests under KVM. See docs/system/i386/hyperv.rst in QEMU. */
 const hyperv: Readonly<Record<string, OptionValue>> = {
   'hv-ipi': true,
   'hv-relaxed': true,
@@ -40,7 +41,7 @@ const hyperv: Readonly<Record<string, OptionValue>> = {
   'hv-vpindex': true,
 };
 
-/** Models that there never were, under the names of those that there are. */
+/** Maps model names for CPUs that never existed to real models. */
 const renamed: Readonly<Record<string, string>> = {
   'Icelake-Client': 'Icelake-Server',
   'Icelake-Client-noTSX': 'Icelake-Server-noTSX',
@@ -74,7 +75,7 @@ export function addCpu(guest: Guest, args: Arguments): void {
   addSmp(guest, model, args);
 }
 
-/** The guest's options; those that it does not have itself come from the custom model that it names. */
+/** Returns the VM's CPU options, using the options of its custom model as defaults. */
 function wantedCpu(guest: Guest): QemuCpu {
   const cpu = optionOf(guest.config, 'cpu', cpuFields) ?? {};
   if (!cpu.cputype?.startsWith('custom-')) return cpu;
@@ -89,7 +90,7 @@ function wantedCpu(guest: Guest): QemuCpu {
   };
 }
 
-/** A model of Intel's says so on a node with AMD, too. */
+/** Returns the model's own vendor, so that an Intel model reports Intel even on an AMD node. */
 function reportedVendor(model: string): string | undefined {
   const vendor = vendorOf(model);
   return vendor === 'default' ? undefined : vendor;
@@ -103,7 +104,8 @@ interface Model {
 function baseModel(guest: Guest, name: string | undefined): Model {
   const tcg = guest.accelerator === 'tcg';
   const type = name === undefined ? undefined : (renamed[name] ?? name);
-  // Without KVM the default is everything that QEMU can emulate: today's systems need more than kvm64 has.
+  // Without KVM, default to every feature that QEMU can emulate. Current operating systems need more than
+  // kvm64 provides.
   if (type === undefined) return { model: tcg ? 'max' : 'kvm64', features: tcg ? {} : kvm64Extras };
   if (type === 'host' && tcg) return { model: 'max', features: {} };
   if (type === 'kvm64') return { model: type, features: kvm64Extras };
@@ -127,28 +129,32 @@ function baseModel(guest: Guest, name: string | undefined): Model {
   return { model: type, features: guest.hardware === 2 ? quirks(type) : {} };
 }
 
-/** What Proxmox VE changes in single models. */
+/** Returns the model-specific flag adjustments that Proxmox VE applies. */
 function quirks(model: string): Readonly<Record<string, OptionValue>> {
   if (model === 'kvm32') return { sep: true };
   return model.startsWith('Opteron') ? { rdtscp: false } : {};
 }
 
-/** kvm64 as people know it: with what 64-bit Windows and current Linux need. */
+/** Flags conventionally added to kvm64 because 64-bit Windows and current Linux need them. */
 const kvm64Extras: Readonly<Record<string, OptionValue>> = { 'lahf-lm': true, sep: true };
 
-/** What KVM itself offers to guests, and spares them detours. */
+/** KVM paravirtualization features that reduce guest overhead. */
 const paravirtual: Readonly<Record<string, OptionValue>> = { 'kvm-pv-eoi': true, 'kvm-pv-unhalt': true };
 
-/** What guests have under KVM that name no processor, as `-cpu` takes it: a node where that does not start has no KVM. */
+/**
+ * The `-cpu` value under KVM for VMs with no configured CPU type. A node that cannot start QEMU with it is
+ * treated as having no KVM.
+ */
 export const defaultKvmCpu = optionText('kvm64', { ...kvm64Extras, enforce: true, ...paravirtual });
 
 function kvmFeatures(guest: Guest, cpu: QemuCpu, model: string): Record<string, OptionValue> {
-  // Drivers of graphics cards refuse to work where they see a virtual machine.
+  // Some GPU drivers refuse to work when they detect a hypervisor.
   const graphics = guest.hardware === 2 && hasGraphicsCard(guest);
   const hidden = cpu.hidden ?? graphics;
   return {
     ...(guest.hardware === 2 && guest.config.ostype === 'solaris' ? { x2apic: false } : {}),
-    // Rather not start than start with fewer features than promised; `host` promises nothing.
+    // Refuse to start if the host lacks a feature of the model. `host` and `max` do not guarantee a fixed
+    // feature set.
     ...(model === 'host' || model === 'max' ? {} : { enforce: true }),
     ...(hidden ? { kvm: false } : paravirtual),
     ...hypervFeatures(guest),
@@ -162,14 +168,14 @@ function hypervFeatures({ config, hardware, windows, windowsVersion }: Guest): R
   return windowsVersion === 6 ? hypervOfVista : hyperv;
 }
 
-/** `+aes;-pcid` as `aes=on,pcid=off`. */
+/** Converts flags such as `+aes;-pcid` to QEMU properties such as `aes=on,pcid=off`. */
 function flagFeatures(guest: Guest, cpu: QemuCpu): Record<string, OptionValue> {
   const features: Record<string, OptionValue> = {};
   for (const flag of cpu.flags?.split(';') ?? []) {
     const on = flag.startsWith('+');
     const name = flag.slice(1).replaceAll('_', '-');
     if (name === 'nested-virt') features[guest.host.cpuVendor === 'intel' ? 'vmx' : 'svm'] = on;
-    // These speak to KVM; emulation has no such interface and QEMU would refuse to start.
+    // These flags require KVM. QEMU would refuse to start with them under emulation.
     else if (guest.accelerator === 'tcg' && /^(kvm|hv)-/.test(name)) continue;
     else features[name] = on;
   }
@@ -192,7 +198,7 @@ function addressBits(guest: Guest, cpu: QemuCpu): Record<string, OptionValue> {
 export interface CpuTopology {
   readonly sockets: number;
   readonly cores: number;
-  /** All CPUs that can be plugged in, and those that are at start. */
+  /** Maximum number of vCPUs. `present` is the number plugged in at start. */
   readonly total: number;
   readonly present: number;
 }
@@ -220,16 +226,19 @@ function addSmp(guest: Guest, model: string, args: Arguments): void {
   const cpus = pluggable ? 1 : present;
   args.add('-smp', optionText('', { cpus, sockets, cores, threads: 1, maxcpus: total }));
   if (!pluggable) return;
-  // Only CPUs that came as devices can be unplugged again.
+  // Only CPUs that were added as devices can be hot-unplugged.
   for (let number = 2; number <= present; number++) addPluggedCpu(`${model}-x86_64-cpu`, number, cores, args);
 }
 
-/** CPU `number` (from 1) as a device, whether the guest starts or runs. `type`: QEMU's name of the kind of CPU. */
+/**
+ * Adds CPU `number` (1-based) as a device, either at start or by hotplug. `type` is QEMU's device type for
+ * the CPU model.
+ */
 export function addPluggedCpu(type: string, number: number, cores: number, args: DeviceSink): void {
   args.device(type, { id: `cpu${number}`, ...cpuPlace(number, cores), 'thread-id': 0 });
 }
 
-/** Where CPU `number` (from 1) sits. */
+/** Returns the socket and core of CPU `number` (1-based). */
 export function cpuPlace(number: number, cores: number): { 'socket-id': number; 'core-id': number } {
   return { 'socket-id': Math.floor((number - 1) / cores), 'core-id': (number - 1) % cores };
 }

@@ -1,4 +1,4 @@
-/** Screen: graphics cards, VNC server, keyboard layout, pointer. */
+/** Builds the display arguments for graphics cards, the VNC server, the keyboard layout and the pointer. */
 
 import { type QemuVga, vgaFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -9,21 +9,21 @@ import { hasGraphicsCard } from './extras.ts';
 import { pciPlace } from './pci-addresses.ts';
 import { addSpice } from './spice.ts';
 
-/** Video memory in MiB where the configuration says nothing: enough for 2560x1600. */
+/** Default video memory in MiB, which is enough for 2560x1600. */
 const defaultMemory = 16;
 
 const vgaOf = (guest: Guest): QemuVga => optionOf(guest.config, 'vga', vgaFields) ?? {};
 
-/** The graphics card: a word of the key `vga`. */
+/** Returns the display type from the `vga` key, or the default for this VM. */
 function screenType(guest: Guest): NonNullable<QemuVga['type']> {
   const { type } = vgaOf(guest);
   if (type !== undefined || guest.hardware === 1) return type ?? 'std';
-  // A passed-through graphics card is the guest's only one.
+  // With a passthrough GPU, the VM gets no emulated graphics card by default.
   if (guest.config.vga === undefined && hasGraphicsCard(guest)) return 'none';
   return guest.windowsVersion === 5 ? 'cirrus' : 'std';
 }
 
-/** Whether the guest has a screen; without one its firmware talks to the serial port. */
+/** Returns true if the VM has an emulated display. Without one, the firmware uses the serial port. */
 export const hasScreen = (guest: Guest): boolean => !/^(?:serial\d|none)$/.test(screenType(guest));
 
 export function addDisplay(guest: Guest, args: Arguments): void {
@@ -44,7 +44,7 @@ export function addDisplay(guest: Guest, args: Arguments): void {
     const id = number === 0 ? 'vga' : `vga${number}`;
     args.device(driver, { id, ...properties, ...pciPlace(guest, id) });
   }
-  // The password is set by QMP for one console at a time; until then nobody gets in.
+  // The password is set over QMP for each console session. VNC rejects all connections until then.
   args.add('-vnc', optionText(`unix:${paths.vnc.replaceAll(',', ',,')}`, { password: true }));
   const keyboard = config.keyboard ?? guest.host.keyboard;
   if (keyboard) args.add('-k', keyboard);
@@ -56,7 +56,10 @@ interface Card {
   readonly [property: string]: OptionValue;
 }
 
-/** The primary card; Windows wants one more for each further screen of qxl2 … qxl4, others take them all from the first. */
+/**
+ * Returns the graphics cards. For qxl2 to qxl4, Windows needs a separate card for each additional monitor,
+ * while other systems drive all monitors from the primary card.
+ */
 function cards(guest: Guest, type: string, memory: number | undefined): Card[] {
   const screens = Number(/^qxl(\d)$/.exec(type)?.[1] ?? 1);
   if (guest.hardware === 2 && type.startsWith('qxl')) return qxlCards(guest, screens, memory);
@@ -69,7 +72,10 @@ function cards(guest: Guest, type: string, memory: number | undefined): Card[] {
   return [first, ...Array.from({ length: screens - 1 }, () => ({ ...first, driver: 'qxl' }))];
 }
 
-/** The cards for SPICE as Proxmox VE has them. `memory`: MiB for the picture of one screen. */
+/**
+ * Returns the QXL cards for SPICE, configured as in Proxmox VE. `memory` is the framebuffer size per monitor
+ * in MiB.
+ */
 function qxlCards(guest: Guest, screens: number, memory: number | undefined): Card[] {
   const sizes =
     memory === undefined ? {} : { vgamem_mb: memory, ram_size_mb: 4 * memory, vram_size_mb: 2 * memory };
@@ -85,7 +91,10 @@ function qxlCards(guest: Guest, screens: number, memory: number | undefined): Ca
 
 const mib = 1024 * 1024;
 
-/** Windows with SeaBIOS does not offer other resolutions when the card describes a monitor. */
+/**
+ * Disables EDID for Windows with SeaBIOS, which does not offer other resolutions if the card provides EDID
+ * data.
+ */
 function monitorData(guest: Guest, type: string): { readonly edid?: false } {
   const { config, hardware, windows } = guest;
   return hardware === 2 && windows && type === 'std' && config.bios !== 'ovmf' ? { edid: false } : {};
@@ -101,7 +110,8 @@ function card(type: string, memory: number | undefined): Card {
         max_hostmem: memory === undefined ? undefined : memory * 1024 * 1024,
       };
     case 'qxl':
-      // Its video memory has three parts; the first is the screen, the others what drivers draw with.
+      // QXL video memory has three regions. The first is the framebuffer, and the driver uses the other two
+      // for rendering.
       return {
         driver: 'qxl-vga',
         vgamem_mb: memory ?? defaultMemory,
@@ -116,10 +126,13 @@ function card(type: string, memory: number | undefined): Card {
   }
 }
 
-/** A tablet reports where the pointer is; without a screen there is no pointer. */
+/**
+ * Returns true if the VM gets a USB tablet for absolute pointer positioning. By default, a VM without a
+ * display has none.
+ */
 export function hasTablet(guest: Guest): boolean {
   const { tablet } = guest.config;
   if (tablet !== undefined || guest.hardware === 1) return tablet ?? hasScreen(guest);
-  // SPICE tells the guest itself.
+  // SPICE sends the pointer position to the guest itself, so QXL needs no tablet.
   return !/^(?:serial|qxl)\d?$/.test(vgaOf(guest).type ?? 'std');
 }

@@ -1,4 +1,4 @@
-/** Disks and CD-ROM drives: controllers and devices. */
+/** Builds the controllers and devices for disks and CD-ROM drives. */
 import { msg } from '@ryokan/api/text.ts';
 import type { Arguments, DeviceSink, OptionValue } from '../arguments.ts';
 import { cannot, type Guest } from '../context.ts';
@@ -7,10 +7,10 @@ import { keyAtStart, keyIdOf } from '../host-input.ts';
 import { addDriveNodes, passesCommands } from './block.ts';
 import { pciPlace } from './pci-addresses.ts';
 
-/** Disks of the LSI controllers on one controller: ids 0..6, the controller itself is 7. */
+/** Number of disks per LSI controller. Disks use SCSI IDs 0 to 6, and the controller has ID 7. */
 const lsiDisks = 7;
 
-/** Longest serial number that ATA and virtio-blk have room for. */
+/** Maximum serial number length that ATA and virtio-blk support. */
 const longestSerial = 20;
 
 export function addDrives(guest: Guest, args: Arguments): void {
@@ -21,7 +21,10 @@ export function addDrives(guest: Guest, args: Arguments): void {
   for (const drive of drives) addDrive(guest, drive, controllers, args);
 }
 
-/** A drive with all it needs, whether the guest starts or runs; its controller only where `controllers` lacks it. */
+/**
+ * Adds a drive with its block nodes and device, either at start or by hotplug. Also adds its controller
+ * unless `controllers` already contains it.
+ */
 export function addDrive(
   guest: Guest,
   drive: ConfiguredDrive,
@@ -39,10 +42,10 @@ export function addDrive(
   addDriveDevice(guest, drive, args);
 }
 
-/** Whether the guest has a SCSI controller for each disk, on the bus pci.3. */
+/** Returns true if each SCSI disk has its own controller. These controllers are on bus pci.3. */
 export const hasSingleControllers = (guest: Guest): boolean => guest.config.scsihw === 'virtio-scsi-single';
 
-/** Adds the controller that a drive sits on, once. i440fx and q35 have the IDE controller on board. */
+/** Adds a drive's controller unless it already exists. i440fx and q35 have a built-in IDE controller. */
 function addController(guest: Guest, drive: ConfiguredDrive, made: Set<string>, args: DeviceSink): void {
   const id = controllerOf(guest, drive);
   if (id === undefined || made.has(id)) return;
@@ -55,7 +58,10 @@ function addController(guest: Guest, drive: ConfiguredDrive, made: Set<string>, 
   }
 }
 
-/** Id of the controller that a drive sits on; undefined for those on board and for drives that are PCI devices. */
+/**
+ * Returns the ID of a drive's controller, or undefined if the controller is built in or the drive is itself a
+ * PCI device.
+ */
 export function controllerOf(guest: Guest, drive: ConfiguredDrive): string | undefined {
   if (drive.bus === 'sata') return 'ahci0';
   if (drive.bus !== 'scsi') return undefined;
@@ -77,12 +83,12 @@ function scsiController(guest: Guest, drive: ConfiguredDrive, args: DeviceSink) 
   return { driver: type };
 }
 
-/** Id of the thread that serves a drive with iothread=1. */
+/** Returns the ID of the I/O thread for a drive with `iothread=1`. */
 export function iothreadId(drive: ConfiguredDrive): string {
   return `iothread-${drive.bus === 'scsi' ? 'virtioscsi' : drive.bus}${drive.index}`;
 }
 
-/** Adds the thread for a drive with iothread=1 and returns its id. */
+/** Adds the I/O thread for a drive with `iothread=1` and returns its ID. */
 function addIothread(drive: ConfiguredDrive, args: DeviceSink): string | undefined {
   if (!drive.options.iothread) return undefined;
   const id = iothreadId(drive);
@@ -100,7 +106,7 @@ function addDriveDevice(guest: Guest, drive: ConfiguredDrive, args: DeviceSink):
 
 type Properties = Record<string, OptionValue>;
 
-/** What all disks but CD-ROM drives have. */
+/** Returns the device properties that all disks share. They do not apply to CD-ROM drives. */
 function diskProperties(drive: ConfiguredDrive): Properties {
   const { cache, werror, rerror } = drive.options;
   return {
@@ -153,7 +159,7 @@ function addScsiDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, 
     return;
   }
   if (passesCommands(guest.host.volumes[drive.key], options)) {
-    // The device itself answers for its caches, names and numbers.
+    // The physical disk reports its own cache mode and identifiers.
     const rotation = guest.hardware === 2 && options.ssd ? 1 : undefined;
     const { werror, rerror } = options;
     args.device('scsi-block', { ...properties, werror, rerror, rotation_rate: rotation });
@@ -165,7 +171,7 @@ function addScsiDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, 
     );
   args.device('scsi-hd', {
     ...properties,
-    // Names the disk below /dev/disk/by-id in the guest.
+    // Determines the disk's name under /dev/disk/by-id in the guest.
     device_id: common.drive,
     ...diskProperties(drive),
     vendor: options.vendor,
@@ -175,7 +181,7 @@ function addScsiDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, 
   });
 }
 
-/** Parallel SCSI: a target for each disk. */
+/** Returns the target ID on a parallel SCSI bus, where each disk is a separate target. */
 function scsiId(guest: Guest, drive: ConfiguredDrive): number {
   return isLsi(guest) ? drive.index % lsiDisks : drive.index;
 }
@@ -198,10 +204,14 @@ function addAtaDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, a
   });
 }
 
-/** IDE has two drives a cable; the SATA controllers, that of q35 included, one a port. */
+/**
+ * Returns the bus and unit of an ATA drive. IDE has two drives per channel. SATA controllers, including the
+ * built-in one of q35, have one drive per port.
+ */
 function ataPort(guest: Guest, drive: ConfiguredDrive): Properties {
   if (drive.bus === 'sata') return { bus: `ahci0.${drive.index}` };
   if (guest.chipset === 'i440fx') return { bus: `ide.${Math.floor(drive.index / 2)}`, unit: drive.index % 2 };
-  // ide0 and ide2 are what people use: they get the first ports, as guests from Proxmox VE expect.
+  // ide0 and ide2 are the most commonly used keys. They get the first two ports, as guests imported from
+  // Proxmox VE expect.
   return { bus: `ide.${[0, 2, 1, 3][drive.index]}`, unit: 0 };
 }

@@ -1,4 +1,7 @@
-/** Devices that stand alone: sound, random numbers, watchdog, TPM, generation id, shared folders, PCI pass-through. */
+/**
+ * Builds the arguments for standalone devices: audio, RNG, watchdog, TPM, VM generation ID, virtiofs shares
+ * and PCI passthrough.
+ */
 
 import { qemuHostpciKeys, qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import {
@@ -70,7 +73,10 @@ export function addTpm(guest: Guest, args: Arguments): void {
   args.device('tpm-tis', { id: 'tpm0-device', tpmdev: 'tpm0' });
 }
 
-/** `1` stands for "make one" and is replaced when the guest is created; a guest made by hand gets a new one each start. */
+/**
+ * Adds the VM generation ID device. The value `1` means autogenerate and is normally replaced with a UUID
+ * when the VM is created. If it remains in a hand-written config, the VM gets a new ID on every start.
+ */
 export function addGenerationId(guest: Guest, args: Arguments): void {
   const id = guest.config.vmgenid;
   if (id === undefined || id === '0') return;
@@ -122,7 +128,8 @@ export function addHostpci(guest: Guest, args: Arguments): void {
         bus: place.bus,
         addr: several ? `${place.addr}.0x${number}` : place.addr,
         multifunction: several && number === 0 ? true : undefined,
-        // Only the first function is the graphics card; the others are its sound and the like.
+        // These options apply only to the first function, which is the GPU itself. The other functions are
+        // companions such as its audio device.
         ...(number === 0
           ? {
               ...common,
@@ -135,24 +142,30 @@ export function addHostpci(guest: Guest, args: Arguments): void {
   }
 }
 
-/** Where Proxmox VE looks for the files that configurations name. */
+/** Directory in which Proxmox VE looks for the ROM files named in a config. */
 const romFolder = '/usr/share/kvm';
 
-/** Only from its folder: QEMU may read the disks of all guests, and a guest can read its ROM. */
+/**
+ * Returns the path of a ROM file, which must be in `romDirectory`. QEMU can read the disks of all VMs and a
+ * guest can read its ROM, so an arbitrary path would leak other VMs' data.
+ */
 function romFile(key: string, name: string | undefined): string | undefined {
   if (name?.includes('/'))
     throw cannot(key, msg('qemu.romPath')`romfile is the name of a file in ${romFolder}, without a path`);
   return name && `${romFolder}/${name}`;
 }
 
-/** UEFI finds a graphics card without its old VGA registers. */
+/**
+ * Returns true if a passthrough GPU needs legacy VGA support. UEFI detects the GPU without the legacy VGA
+ * registers.
+ */
 const hasBiosGraphics = ({ hardware, config }: Guest): boolean => hardware === 1 || config.bios !== 'ovmf';
 
-/** Whether the guest has a passed-through graphics card as its first one. */
+/** Returns true if the VM has a passthrough GPU as its primary display. */
 export const hasGraphicsCard = ({ config }: Pick<Guest, 'config'>): boolean =>
   qemuHostpciKeys.some((key) => optionOf(config, key, hostpciFields)?.['x-vga']);
 
-/** Ids that the guest is shown instead of the real ones. */
+/** Returns the PCI IDs that the guest sees instead of the real ones. */
 function shownIds(device: QemuHostpci): Record<string, OptionValue> {
   return {
     'x-pci-vendor-id': device['vendor-id'],

@@ -1,4 +1,4 @@
-/** -machine, firmware, clock, SMBIOS: the board that everything is plugged into. */
+/** Builds the arguments that define the virtual board: `-machine`, firmware, clock and SMBIOS. */
 
 import { join } from 'node:path';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
@@ -15,9 +15,9 @@ import { checkMachineVersion, chipsetOf, qemuType } from './chipset.ts';
 import { hasScreen } from './display.ts';
 import { hex } from './pci-addresses.ts';
 
-/** Settings of -machine that other parts of the guest ask for. */
+/** `-machine` settings that other parts of the command line require. */
 export interface MachineNeeds {
-  /** Id of the object that is the guest's memory, when it is not plain memory. */
+  /** ID of the memory backend object, if the VM does not use plain RAM. */
   readonly memoryBackend?: string;
 }
 
@@ -36,11 +36,11 @@ export function addMachine(guest: Guest, needs: MachineNeeds, args: Arguments): 
       pflash0: uefi ? 'pflash0' : undefined,
       pflash1: uefi ? 'drive-efidisk0' : undefined,
       'memory-backend': needs.memoryBackend,
-      // Interrupt remapping by the virtual IOMMU needs the I/O APIC in QEMU.
+      // Interrupt remapping in the virtual IOMMU requires the I/O APIC to be emulated in QEMU.
       'kernel-irqchip': viommu === 'intel' && accelerator === 'kvm' ? 'split' : undefined,
       acpi: config.acpi === false ? false : undefined,
       hpet: hasTimer(guest) ? undefined : false,
-      // The firmware talks to the serial port when there is no screen.
+      // Makes the firmware use the serial port when there is no display.
       graphics: headless ? false : undefined,
       'mem-merge': config['allow-ksm'] === false ? false : undefined,
     }),
@@ -58,13 +58,19 @@ export function addMachine(guest: Guest, needs: MachineNeeds, args: Arguments): 
     );
 }
 
-/** SeaBIOS hangs in this mode when its screen is the serial port. */
+/**
+ * Returns the `smm` machine option. SeaBIOS hangs with SMM enabled when it uses the serial port as its
+ * display.
+ */
 function systemManagementMode(guest: Guest, uefi: boolean, headless: boolean): boolean | undefined {
   if (uefi) return ovmfFiles(guest.config).secure || undefined;
   return headless && guest.hardware === 2 ? false : undefined;
 }
 
-/** The HPET. Windows uses it where it finds one, which costs CPU time all day; Linux does as well. */
+/**
+ * Returns true if the VM gets an HPET. Windows and Linux use an HPET whenever one is present, which
+ * constantly costs CPU time.
+ */
 function hasTimer(guest: Guest): boolean {
   if (guest.hardware === 1) return !guest.windows;
   if (guest.windows) return guest.windowsVersion < 6;
@@ -72,8 +78,8 @@ function hasTimer(guest: Guest): boolean {
 }
 
 /**
- * Suspend to memory and hibernation inside a guest confuse both sides more than they save; off unless asked for. Machine
- * versions before that insight keep them.
+ * Disables the S3 (suspend to RAM) and S4 (hibernation) states unless the config enables them, because they
+ * cause more problems than they solve in a VM. Machine versions before 9.2+pve1 keep them enabled by default.
  */
 function addSleepStates(guest: Guest, args: Arguments): void {
   if (guest.config.acpi === false) return;
@@ -85,8 +91,9 @@ function addSleepStates(guest: Guest, args: Arguments): void {
 }
 
 /**
- * From version 6.1 on, q35 tells guests by ACPI of slots behind bridges, and Linux names network interfaces after them.
- * A guest that was made before keeps its names, though its machine has no version and grows with QEMU.
+ * Returns true if ACPI must not describe the slots behind PCI bridges. Since machine version 6.1, q35
+ * describes them, and Linux derives interface names from them. Hiding them preserves the interface names of
+ * older VMs whose unversioned machine type follows QEMU upgrades.
  */
 function hidesBridgesFromAcpi({ hardware, chipset, config, host }: Guest): boolean {
   if (hardware === 1 || chipset !== 'q35' || config.ostype !== 'l26' || !isUnversioned(config)) return false;
@@ -96,19 +103,22 @@ function hidesBridgesFromAcpi({ hardware, chipset, config, host }: Guest): boole
 }
 
 export interface OvmfFiles {
-  /** File names in the firmware folder. */
+  /** File names in the firmware directory. */
   readonly code: string;
   readonly varsTemplate: string;
-  /** Exact size of the variables in bytes: the flash has this size whatever the volume has. */
+  /**
+   * Exact size of the variable store in bytes. The flash device has this size regardless of the volume size.
+   */
   readonly varsSize: number;
-  /** The firmware keeps its keys in system management mode, out of the guest's reach. */
+  /** True if the firmware protects its Secure Boot keys from the guest with System Management Mode. */
   readonly secure: boolean;
 }
 
-/** Which files of the firmware fit the guest; also what a new efidisk0 must be filled with. */
+/** Returns the OVMF files that match the VM config, including the template for a new efidisk0. */
 export function ovmfFiles(config: QemuConfig): OvmfFiles {
   const efidisk = optionOf(config, 'efidisk0', efidiskFields);
-  // Guests without efidisk0 get the current size; 2m is the older default of the key.
+  // A VM without efidisk0 uses the current 4 MB firmware. An efidisk0 without `efitype` has the legacy
+  // default of 2m.
   const size = efidisk ? (efidisk.efitype ?? '2m') : '4m';
   const keys = efidisk?.['pre-enrolled-keys'] ?? false;
   const secure = keys && chipsetOf(config) === 'q35';
@@ -160,11 +170,11 @@ function addOvmf(guest: Guest, args: Arguments): void {
           'node-name': format,
           file: fileNode(layer, file, {}),
         }));
-  // Storages round sizes up; the flash must have exactly the size that the firmware was built for.
+  // Storages round volume sizes up, but the flash must have exactly the size that the firmware was built for.
   args.blockdev({ 'node-name': 'drive-efidisk0', driver: 'raw', size: files.varsSize, file: image });
 }
 
-/** The clock: UTC, except for Windows and where asked otherwise. */
+/** Configures the RTC. It defaults to local time for Windows and to UTC for all other systems. */
 export function addClock(guest: Guest, args: Arguments): void {
   const { config } = guest;
   const local = config.localtime ?? guest.windows;
@@ -176,12 +186,15 @@ export function addClock(guest: Guest, args: Arguments): void {
     args.add('-global', 'kvm-pit.lost_tick_policy=discard');
 }
 
-/** `2026-1-5` and `2026-1-5T7:0:0` with two digits everywhere, as QEMU wants them. */
+/** Zero-pads a date such as `2026-1-5` or `2026-1-5T7:0:0` to the two-digit fields that QEMU expects. */
 function normalDate(text: string): string {
   return text.replace(/(?<=[-T:])\d(?!\d)/g, '0$&');
 }
 
-/** UUID and texts of the board. Without a UUID it is all zeroes, at every start. */
+/**
+ * Adds the SMBIOS UUID and system information. Without a configured UUID, the guest always sees an all-zero
+ * UUID.
+ */
 export function addSmbios(guest: Guest, args: Arguments): void {
   const { uuid, base64, ...texts } = optionOf(guest.config, 'smbios1', smbiosFields) ?? {};
   if (uuid !== undefined) args.add('-uuid', uuid);
@@ -198,21 +211,23 @@ export function addSmbios(guest: Guest, args: Arguments): void {
   }
 }
 
-/** Intel's virtual IOMMU must stand before the devices that it serves. */
+/** Adds the Intel virtual IOMMU. It must precede the devices that it serves on the command line. */
 export function addIntelIommu(guest: Guest, args: Arguments): void {
   const { viommu, 'aw-bits': bits } = configuredMachine(guest.config);
   if (viommu !== 'intel') return;
   if (guest.chipset !== 'q35')
     throw cannot('machine', msg('qemu.intelIommu')`viommu=intel requires machine: q35`);
-  // Two or four levels of tables below 3: 39 and 48 are what the hardware that it models has.
+  // The emulated hardware supports only 39 and 48 bits, which correspond to three- and four-level page
+  // tables.
   if (bits !== undefined && ![39, 48].includes(bits))
     throw cannot('machine', msg('qemu.iommuBits')`aw-bits must be 39 or 48 with viommu=intel`);
   args.device('intel-iommu', { intremap: true, 'caching-mode': true, 'aw-bits': bits });
 }
 
 /**
- * The VirtIO IOMMU gets the first slot of the root bus that no other device has, as under Proxmox VE, so it is described
- * last. It has to stand before the devices that it serves all the same: at `position` among the arguments.
+ * Adds the VirtIO IOMMU. As in Proxmox VE, it takes the first free slot on the root bus, so this function
+ * must run after the other devices are added. The IOMMU must still precede the devices that it serves, so it
+ * is inserted into the arguments at `position`.
  */
 export function addVirtioIommu(guest: Guest, args: Arguments, position: number): void {
   const { viommu, 'aw-bits': bits } = configuredMachine(guest.config);
@@ -228,7 +243,10 @@ export function addVirtioIommu(guest: Guest, args: Arguments, position: number):
   args.list.splice(position, 0, '-device', optionText('virtio-iommu-pci', device));
 }
 
-/** The first slot of a root bus that no device of the command line names. The first two of i440fx belong to the board. */
+/**
+ * Returns the first slot on a root bus that no device in the arguments uses. On i440fx, the first two slots
+ * are reserved for the chipset.
+ */
 function freeSlot(list: readonly string[], bus: string): number {
   const taken = new Set(
     list.flatMap((text) => {

@@ -4,7 +4,7 @@ import { requireQemuConfig } from '../../config.ts';
 import { guestContext } from '../context.ts';
 import { memoryLayout } from './memory.ts';
 
-/** Soldered MiB, and the modules as `size@node`. */
+/** Returns the base memory in MiB and the modules as `size@node`. */
 function layout(memory: number, options: Record<string, string> = {}): [number, string[]] {
   const pluggable = { numa: '1', hotplug: 'memory' };
   const config = requireQemuConfig({ ...pluggable, memory: String(memory), ...options }, 100);
@@ -47,7 +47,7 @@ describe('memoryLayout', () => {
   it('leaves vhost its 64 regions, whatever the size', () => {
     const [soldered, modules] = layout(1024 * 1024, { sockets: '2', cores: '1' });
     expect(modules.length).toBeLessThanOrEqual(56);
-    // From the 49th on, each is twice as large.
+    // From the 49th module on, each is twice the size of the previous one.
     expect(modules.slice(46, 51)).toEqual(['1024@0', '1024@1', '2048@0', '4096@1', '8192@0']);
     expect(soldered).toBeGreaterThan(1024);
   });

@@ -1,4 +1,4 @@
-/** Memory: size, NUMA nodes, huge pages, balloon, shared memory. */
+/** Builds the memory arguments: size, NUMA nodes, huge pages, balloon and shared memory. */
 
 import { qemuNumaKeys, qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { cpuFields, ivshmemFields, numaFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -14,46 +14,50 @@ import { pciPlace } from './pci-addresses.ts';
 
 const mib = 1024 * 1024;
 
-/** Slots for memory that is plugged in later: as many as guests from Proxmox VE have. */
+/** Number of memory hotplug slots, the same as in Proxmox VE. */
 const memorySlots = 255;
 
 /**
- * vhost (fast network devices) tells the kernel of each piece of a guest's memory, and a kernel takes 64 of them. What
- * is there besides modules: the soldered memory, one piece for each socket and two more for holes in it, the firmware's
- * ROMs and the graphics card's memory.
+ * vhost, which accelerates network devices, registers each guest memory region with the kernel, and the
+ * kernel accepts at most 64. Besides the modules, regions are needed for base memory (one per socket plus two
+ * for holes), firmware ROMs and video memory.
  */
 const kernelRegions = 64;
 const otherRegions = 6;
 
-/**
- * The memory that is always soldered in and the size of the first modules in MiB, as guests from Proxmox VE have them.
- */
+/** Minimum base memory and size of the first modules, the same as in Proxmox VE. */
 const solderedMemory = 1024;
 const firstModule = 512;
-/** After so many modules the next ones are twice as large. */
+/** The module size doubles after this many modules. */
 const modulesOfOneSize = 32;
-/** Modules that are as large as under Proxmox VE. Each further one is twice as large: few regions are left for them. */
+/**
+ * Number of modules that have the same sizes as in Proxmox VE. Beyond that, each module doubles in size
+ * because few memory regions remain.
+ */
 const usualModules = 48;
 
-/** One memory module of a guest whose memory can be plugged. */
+/** A hotpluggable memory module (DIMM). */
 export interface MemoryModule {
-  /** `dimm0`, … */
+  /** Device ID, such as `dimm0`. */
   readonly id: string;
-  /** MiB. */
+  /** Size in MiB. */
   readonly size: number;
-  /** NUMA node of the guest. */
+  /** Guest NUMA node that the module belongs to. */
   readonly node: number;
 }
 
-/** How a guest's memory is made up. Sizes in MiB. */
+/** Division of a VM's memory into base memory and modules. Sizes are in MiB. */
 export interface MemoryLayout {
-  /** What is there from the first instruction and stays. */
+  /** Base memory, which is present at boot and cannot be unplugged. */
   readonly soldered: number;
-  /** What can be plugged and unplugged; each is full. A smaller memory has the first of those of a larger one. */
+  /**
+   * Hotpluggable modules, each of full size. The list for a smaller memory size is a prefix of the list for a
+   * larger one.
+   */
   readonly modules: readonly MemoryModule[];
 }
 
-/** Adds -m and what stands behind it; returns what -machine has to say about it. */
+/** Adds `-m` and the memory backends. Returns the settings that `-machine` needs for them. */
 export function addMemory(guest: Guest, args: Arguments): MachineNeeds {
   const { config, host, memory } = guest;
   if (memory * mib > host.memoryTotal) {
@@ -86,12 +90,15 @@ export function addMemory(guest: Guest, args: Arguments): MachineNeeds {
   return { memoryBackend: 'ram' };
 }
 
-/** Bits of an address that CPU models have which say nothing else. */
+/** Physical address width of CPU models that do not specify their own. */
 const usualAddressBits = 40;
-/** MiB: more has nobody tried. */
+/** Upper bound for hotpluggable memory (4 TiB). Larger sizes are untested. */
 const largestKnown = 4 * mib;
 
-/** The limit for memory that is plugged in later, in MiB: what the guest's CPUs can address, with room for devices. */
+/**
+ * Returns the memory hotplug limit in MiB. This is the range that the VM's CPUs can address, minus address
+ * space for devices.
+ */
 function largestMemory(guest: Guest): number {
   const { host, hardware } = guest;
   const addressable = 2 ** (2 * Math.floor(addressBits(guest) / 2) - 21);
@@ -106,20 +113,20 @@ function addressBits({ config, host, accelerator }: Guest): number {
   return bits === 'host' || /^(?:host|max)$/.test(cputype ?? '') ? own : Math.min(own, usualAddressBits);
 }
 
-/** Whether modules can be plugged: asked for, and in nodes that Ryokan lays out itself. */
+/** Returns true if memory hotplug is enabled and Ryokan lays out the NUMA nodes itself. */
 export function hasPluggableMemory({ config }: Guest): boolean {
   const ownNodes = qemuNumaKeys.some((key) => config[key] !== undefined);
   return Boolean(config.numa) && !ownNodes && hotplugFeatures(config.hotplug).has('memory');
 }
 
 /**
- * Soldered memory and modules, the same for a guest that starts with this size as for one that has grown to it.
- * What does not fill a module is soldered in.
+ * Divides the VM's memory into base memory and modules. The layout is the same whether the VM started with
+ * this size or grew to it. Any remainder too small for a module is added to base memory.
  */
 export function memoryLayout(guest: Guest): MemoryLayout {
   const { memory } = guest;
   const { sockets } = cpuTopology(guest);
-  // Everything, in each node too, must consist of whole pages.
+  // Every memory region, including each NUMA node's share, must be a whole number of pages.
   const largePages = guest.config.hugepages === '1024';
   const base = largePages ? solderedMemory * sockets : solderedMemory;
   if (!hasPluggableMemory(guest) || memory <= base) return { soldered: memory, modules: [] };
@@ -134,20 +141,23 @@ export function memoryLayout(guest: Guest): MemoryLayout {
   return { soldered: base + left, modules };
 }
 
-/** How many times larger than the first ones a module is, as a power of two. */
+/** Returns the base-2 logarithm of a module's size relative to the first modules. */
 function sizeGroup({ hardware }: Guest, number: number): number {
   if (hardware === 1 || number < usualModules) return Math.floor(number / modulesOfOneSize);
   return Math.floor(usualModules / modulesOfOneSize) + 1 + number - usualModules;
 }
 
-/** A module with what it is made of, whether the guest starts or runs. */
+/** Adds a module and its memory backend, either at start or by hotplug. */
 export function addMemoryModule(guest: Guest, { id, size, node }: MemoryModule, args: DeviceSink): void {
   const backend = memoryBackend(guest, size);
   args.object(backend.type, `mem-${id}`, backend.properties);
   args.device('pc-dimm', { id, memdev: `mem-${id}`, node });
 }
 
-/** What the guest's memory is made of: plain memory, huge pages, or memory that virtiofsd can map. */
+/**
+ * Returns the backend for the VM's memory, which is plain RAM, huge pages, or shared memory that virtiofsd
+ * can map.
+ */
 function memoryBackend(guest: Guest, size: number): { type: string; properties: JsonObject } {
   const { config, host } = guest;
   const shared = qemuVirtiofsKeys.some((key) => config[key] !== undefined);
@@ -177,9 +187,9 @@ function memoryBackend(guest: Guest, size: number): { type: string; properties: 
 }
 
 interface NumaNode {
-  /** Ranges, `0-3`. */
+  /** CPU ranges, such as `0-3`. */
   readonly cpus: readonly string[];
-  /** MiB. */
+  /** Memory size in MiB. */
   readonly memory: number;
   readonly placement: JsonObject;
 }
@@ -219,7 +229,7 @@ function numaNodes(guest: Guest, memory: number): NumaNode[] {
   return nodes;
 }
 
-/** A node for each socket, with an equal part of the memory. */
+/** Returns one NUMA node per socket, each with an equal share of the memory. */
 function evenNodes(guest: Guest, memory: number): NumaNode[] {
   const { sockets, cores } = cpuTopology(guest);
   if (memory % sockets !== 0) {
@@ -235,7 +245,7 @@ function evenNodes(guest: Guest, memory: number): NumaNode[] {
   }));
 }
 
-/** `0;2-3` as [0, 2, 3]. */
+/** Expands a range list such as `0;2-3` to [0, 2, 3]. */
 function expandRanges(text: string): number[] {
   return text.split(';').flatMap((part) => {
     const [from = 0, to = from] = part.split('-').map(Number);
@@ -243,7 +253,10 @@ function expandRanges(text: string): number[] {
   });
 }
 
-/** The balloon also tells how much memory the guest uses, so it is there unless balloon is 0. */
+/**
+ * Adds the balloon device unless `balloon` is 0. It is present by default because it also reports the guest's
+ * memory usage.
+ */
 export function addBalloon(guest: Guest, args: Arguments): void {
   const { balloon } = guest.config;
   if (balloon === 0) return;
@@ -260,7 +273,7 @@ export function addBalloon(guest: Guest, args: Arguments): void {
 export function addSharedMemory(guest: Guest, args: Arguments): void {
   const shared = optionOf(guest.config, 'ivshmem', ivshmemFields);
   if (!shared) return;
-  // Host programs and other guests open it by this name, the one that they know from Proxmox VE.
+  // Host programs and other VMs open the file by this name, which is the same as in Proxmox VE.
   const path = `/dev/shm/pve-shm-${shared.name ?? guest.host.vmid}`;
   args.object('memory-backend-file', 'ivshmem', { size: shared.size * mib, 'mem-path': path, share: true });
   args.device('ivshmem-plain', { id: 'ivshmem', memdev: 'ivshmem', ...pciPlace(guest, 'ivshmem') });

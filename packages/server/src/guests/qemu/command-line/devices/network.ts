@@ -1,4 +1,4 @@
-/** Network devices. */
+/** Builds the arguments for network devices. */
 
 import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
@@ -16,7 +16,7 @@ export function addNetwork(guest: Guest, args: Arguments): void {
   }
 }
 
-/** A network device with its backend, whether the guest starts or runs. */
+/** Adds a network device and its backend, either at start or by hotplug. */
 export function addNetDevice(guest: Guest, key: string, net: QemuNet, args: DeviceSink): void {
   const several = (net.queues ?? 0) > (guest.hardware === 1 ? 0 : 1);
   const queues = net.model === 'virtio' && several ? net.queues : undefined;
@@ -32,7 +32,7 @@ function addBackend(
   args: DeviceSink,
 ): void {
   if (net.bridge === undefined) {
-    // NAT inside QEMU: the guest reaches out, nobody reaches in.
+    // Use QEMU's user-mode NAT, which allows only outbound connections.
     args.netdev('user', { id: key, hostname: guest.config.name });
     return;
   }
@@ -73,18 +73,19 @@ function virtioProperties(guest: Guest, key: string, net: QemuNet, queues: numbe
   const larger = guest.hardware === 1 || isAtLeast(guest.version, 7, 1);
   return {
     mq: queues ? true : undefined,
-    // Two for each queue, one for configuration changes, one for the control queue.
+    // Two MSI-X vectors per queue pair, one for config changes and one for the control queue.
     vectors: queues ? 2 * queues + 2 : undefined,
     packed: queues && guest.hardware === 2 && larger ? true : undefined,
-    // Larger rings lose fewer packets in bursts; 256 is the most that a tap takes for sending.
+    // Larger rings drop fewer packets during bursts. A tap backend supports a transmit queue size of at most
+    // 256.
     ...(larger ? { rx_queue_size: 1024, tx_queue_size: 256 } : {}),
     host_mtu: toldMtu(guest, key, net),
   };
 }
 
 /**
- * The MTU that the network device tells the guest. Newer machines always tell one, as its place in the device
- * is part of the hardware.
+ * Returns the MTU that the device advertises to the guest. Newer machine versions always advertise one,
+ * because the presence of the field is part of the virtual hardware.
  */
 function toldMtu(guest: Guest, key: string, net: QemuNet): number | undefined {
   const saved = guest.host.savedMtus?.[key];
@@ -96,12 +97,12 @@ function toldMtu(guest: Guest, key: string, net: QemuNet): number | undefined {
 
 const usualMtu = 1500;
 
-/** Nothing and 1 mean "as the bridge". */
+/** Returns the device's MTU. An unset value or 1 means the MTU of the bridge. */
 function netDeviceMtu(guest: Guest, key: string, net: QemuNet): number | undefined {
   if (net.mtu === undefined && guest.hardware === 1) return undefined;
   const bridge = guest.host.taps[key]?.bridgeMtu;
   if (net.mtu === undefined || net.mtu === 1) return bridge;
-  // Smallest MTU of IPv4 hosts, which is also what virtio demands.
+  // 576 is the minimum MTU for IPv4 hosts, which virtio also requires.
   if (net.mtu < 576)
     throw cannot(key, msg('qemu.smallMtu')`mtu=${net.mtu} is below 576 (1 means that of the bridge)`);
   if (bridge !== undefined && net.mtu > bridge) {

@@ -1,7 +1,7 @@
 /**
- * Where each device sits on the PCI buses. Guests know devices by these places (`ens18` is slot 18, Windows keeps a
- * driver for each), so they never change within a hardware version; those of version 2 are the ones that guests know
- * from Proxmox VE.
+ * Assigns a fixed PCI address to each device. Guests identify devices by address (`ens18` is slot 18, and
+ * Windows keeps a driver instance per address), so addresses never change within a hardware version. Version
+ * 2 uses the same addresses as Proxmox VE.
  */
 import type { Guest } from '../context.ts';
 import type { HardwareVersion } from '../hardware-version.ts';
@@ -13,13 +13,13 @@ export interface PciPlace {
 
 type Slot = readonly [bus: number, slot: number];
 
-/** Bus and slot on pci.0 … pci.4, in all versions. */
+/** Bus and slot assignments on pci.0 to pci.4 that all hardware versions share. */
 const common: readonly (readonly [string, Slot])[] = [
   ['vga', [0, 2]],
   ['balloon0', [0, 3]],
   ['watchdog0', [0, 4]],
   ['scsihw0', [0, 5]],
-  ['pci.3', [0, 5]], // in place of scsihw0: virtio-scsi-single has a controller for each disk, on a bus of their own
+  ['pci.3', [0, 5]], // Replaces scsihw0. With virtio-scsi-single, the per-disk controllers have their own bus.
   ['scsihw1', [0, 6]],
   ['ahci0', [0, 7]],
   ['qga0', [0, 8]],
@@ -55,12 +55,13 @@ function series(name: string, from: number, count: number, bus: number, slot: nu
   return Array.from({ length: count }, (_, i): [string, Slot] => [`${name}${from + i}`, [bus, slot + i]]);
 }
 
-/** Where a device sits; empty where QEMU chooses. */
+/** Returns the PCI address of a device, or an empty object if QEMU should choose one. */
 export function pciPlace({ chipset, hardware }: Pick<Guest, 'chipset' | 'hardware'>, id: string): PciPlace {
-  // The first free slots of the root bus: these devices stand last on the command line, when all others have theirs.
+  // These devices come last on the command line, so QEMU gives them the first root bus slots that are still
+  // free.
   if (hardware === 2 && id.startsWith('virtiofs')) return {};
   if (chipset === 'q35') {
-    // On the root bus, where firmware looks for it first.
+    // Place the card on the root bus, where the firmware looks for it first.
     if (id === 'vga') return { bus: 'pcie.0', addr: '0x1' };
     if (id === 'ivshmem' && hardware === 2) return { bus: 'pcie.0', addr: '0x14' };
   }

@@ -1,4 +1,4 @@
-/** Serial and parallel ports, and the guest agent's channel. */
+/** Builds the arguments for serial ports, parallel ports and the guest agent channel. */
 
 import { qemuParallelKeys, qemuSerialKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -8,11 +8,14 @@ import type { Arguments } from '../arguments.ts';
 import { cannot, type Guest } from '../context.ts';
 import { pciPlace } from './pci-addresses.ts';
 
-/** ISA has four serial ports. In hardware version 1, a channel to the agent takes the last one. */
+/** The ISA bus has four serial ports. In hardware version 1, an ISA agent channel uses the last one. */
 const isaSerialPorts = 4;
 const isaAgentPort = 3;
 
-/** Ports are numbered as they come, whatever the number of their key: a guest with serial1 alone finds it as its first. */
+/**
+ * Adds serial and parallel ports. Except in hardware version 1, ports are numbered consecutively regardless
+ * of their keys, so a guest with only serial1 sees it as its first port.
+ */
 export function addPorts(guest: Guest, args: Arguments): void {
   const numbered = guest.hardware === 1;
   for (const [index, key] of qemuSerialKeys.entries()) {
@@ -25,7 +28,7 @@ export function addPorts(guest: Guest, args: Arguments): void {
   for (const [index, key] of qemuParallelKeys.entries()) {
     const path = guest.config[key];
     if (path === undefined) continue;
-    // A USB printer is no parallel port for the kernel: plain bytes go to it.
+    // The kernel does not treat a USB printer as a parallel port, so send it a plain byte stream.
     args.chardev(path.startsWith('/dev/usb/') ? 'serial' : 'parallel', { id: key, path });
     args.device('isa-parallel', { id: key, chardev: key, index: numbered ? index : undefined });
   }

@@ -1,7 +1,8 @@
 /**
- * SPICE: the second way to a guest's screen, with several screens, sound, clipboard, folders and USB devices of the
- * viewer (QEMU's docs, "-spice"). QEMU listens on a Unix socket without TLS: its key would be in reach of the guests'
- * user. The gateway has the node's certificate and stands in front.
+ * Configures SPICE, an alternative to VNC that supports multiple monitors, audio, clipboard, folder sharing
+ * and USB redirection (see "-spice" in the QEMU docs). QEMU listens on a Unix socket without TLS, because the
+ * account that VMs run as could otherwise read the private key. The gateway terminates TLS with the node's
+ * certificate.
  */
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { spiceFields, vgaFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -10,16 +11,19 @@ import { type Arguments, optionText } from '../arguments.ts';
 import type { Guest } from '../context.ts';
 import { pciPlace } from './pci-addresses.ts';
 
-/** Name by which programs in the guest (spice-vdagent, spice-webdavd) find their channel. */
+/** Port names that the guest programs spice-vdagent and spice-webdavd use to find their channels. */
 const agentChannel = 'com.redhat.spice.0';
 const folderChannel = 'org.spice-space.webdav.0';
 
-/** Graphics cards that SPICE goes with, as guests from Proxmox VE have it. */
+/** Returns true if the display type enables SPICE. These are the same types as in Proxmox VE. */
 export function hasSpice(config: QemuConfig): boolean {
   return /^(?:qxl|virtio)/.test(optionOf(config, 'vga', vgaFields)?.type ?? '');
 }
 
-/** Server and channels. The password is set by QMP for one viewer at a time; until then nobody gets in. */
+/**
+ * Adds the SPICE server and its channels. The password is set over QMP for each viewer session, and all
+ * connections are rejected until then.
+ */
 export function addSpice(guest: Guest, args: Arguments): void {
   const { config, paths } = guest;
   const clipboard = optionOf(config, 'vga', vgaFields)?.clipboard;
@@ -34,7 +38,8 @@ export function addSpice(guest: Guest, args: Arguments): void {
     );
   }
   args.device('virtio-serial-pci', { id: 'spice', ...pciPlace(guest, 'spice') });
-  // The channel of the agent in the guest leads to one place: QEMU itself, which speaks VNC, or the viewer.
+  // The vdagent channel can have only one host endpoint, either QEMU itself for the VNC clipboard or the
+  // SPICE viewer.
   if (clipboard)
     args.chardev('qemu-vdagent', { id: 'vdagent', name: 'vdagent', clipboard: true, mouse: false });
   else args.chardev('spicevmc', { id: 'vdagent', name: 'vdagent' });

@@ -1,4 +1,4 @@
-/** USB: controllers, the tablet, devices of the node. */
+/** Builds the arguments for USB controllers, the tablet and host USB devices. */
 
 import { qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { usbFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -15,11 +15,11 @@ import { hasSpice } from './spice.ts';
 
 type UsbKey = (typeof qemuUsbKeys)[number];
 
-/** Ports of the xHCI controller: one for each usbN key, and one spare. */
+/** Number of xHCI ports, one for each usbN key plus a spare. */
 const xhciPorts = 15;
 
 export function addUsb(guest: Guest, args: Arguments): void {
-  // q35 has EHCI with its companions on the board (see chipset.ts).
+  // The q35 board already has EHCI and its companion controllers (see buses.ts).
   if (guest.chipset === 'i440fx')
     args.device('piix3-usb-uhci', { id: 'uhci', bus: 'pci.0', addr: '0x1.0x2' });
   if (hasTablet(guest)) addTablet(guest, args);
@@ -32,18 +32,24 @@ export function addUsb(guest: Guest, args: Arguments): void {
   }
 }
 
-/** Whether all devices sit on one controller for USB 1 to 3. Older systems have no driver for it. */
+/**
+ * Returns true if all devices share one xHCI controller for USB 1 to 3. Older guest systems have no xHCI
+ * driver.
+ */
 export function usesOneController({ hardware, config, version, windowsVersion }: Guest): boolean {
   if (hardware === 1) return true;
   return isAtLeast(version, 7, 1) && (config.ostype === 'l26' || windowsVersion > 7);
 }
 
-/** The controller for USB 1 to 3, whether the guest starts or gets its first device while it runs. */
+/** Adds the xHCI controller, either at start or when the first USB device is hotplugged. */
 export function addXhci(guest: Guest, args: DeviceSink): void {
   args.device('qemu-xhci', { id: 'xhci', p2: xhciPorts, p3: xhciPorts, ...pciPlace(guest, 'xhci') });
 }
 
-/** Only where devices need them: one that is plugged in later brings its controller. */
+/**
+ * Adds only the controllers that the configured devices need. Hotplugging a device adds its controller on
+ * demand.
+ */
 function addControllers(guest: Guest, keys: readonly UsbKey[], args: Arguments): void {
   if (usesOneController(guest)) {
     if (keys.length > 0) addXhci(guest, args);
@@ -55,7 +61,10 @@ function addControllers(guest: Guest, keys: readonly UsbKey[], args: Arguments):
     args.device('nec-usb-xhci', { id: 'xhci', ...pciPlace(guest, 'xhci') });
 }
 
-/** Hardware version 1: there from the start where devices may be plugged in later. */
+/**
+ * Adds the controller for hardware version 1, which must exist from the start if devices may be hotplugged
+ * later.
+ */
 function addFirstControllers(guest: Guest, keys: readonly UsbKey[], args: Arguments): void {
   const pluggable =
     hotplugFeatures(guest.config.hotplug).has('usb') && /^(l26|win8|win1\d)$/.test(guest.config.ostype ?? '');
@@ -64,7 +73,7 @@ function addFirstControllers(guest: Guest, keys: readonly UsbKey[], args: Argume
 
 const isUsb3 = (guest: Guest, key: UsbKey): boolean => optionOf(guest.config, key, usbFields)?.usb3 === true;
 
-/** The port takes whatever device a SPICE viewer gives. */
+/** Returns true if the port is used for SPICE USB redirection. */
 export function isRedirected(guest: Guest, key: UsbKey): boolean {
   return optionOf(guest.config, key, usbFields)?.host?.toLowerCase() === 'spice';
 }
@@ -83,13 +92,13 @@ function addRedirection(guest: Guest, key: UsbKey, args: Arguments): void {
   args.device('usb-redir', { id: key, chardev: key, ...place, bus: place.bus ?? 'ehci.0' });
 }
 
-/** The pointer, on the controller that every guest has. */
+/** Adds the USB tablet to the built-in controller that every VM has. */
 export function addTablet(guest: Guest, args: DeviceSink): void {
   const bus = guest.chipset === 'i440fx' ? 'uhci.0' : 'ehci.0';
   args.device('usb-tablet', { id: 'tablet', bus, port: 1 });
 }
 
-/** A device of the node, whether the guest starts or runs. */
+/** Adds a host USB device, either at start or by hotplug. */
 export function addUsbDevice(guest: Guest, key: UsbKey, args: DeviceSink): void {
   args.device('usb-host', {
     id: key,
@@ -99,7 +108,7 @@ export function addUsbDevice(guest: Guest, key: UsbKey, args: DeviceSink): void 
   });
 }
 
-/** Bus and port; where QEMU shall find a free one itself, it gets none. */
+/** Returns the bus and port of a device. An omitted value lets QEMU choose a free one. */
 function portOf(guest: Guest, key: UsbKey): { readonly bus?: string; readonly port?: number } {
   if (usesOneController(guest)) return { bus: 'xhci.0', port: Number(key.slice('usb'.length)) + 1 };
   return isUsb3(guest, key) ? { bus: 'xhci.0' } : {};
