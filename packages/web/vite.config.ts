@@ -4,7 +4,7 @@ import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
 import react from '@vitejs/plugin-react';
 import { defineConfig, type Plugin } from 'vite';
 
-/** Writes a .gz and a .br file beside each text file of the build; the gateway serves them as they are. */
+/** Writes a .gz and a .br file next to each text file of the build. The gateway serves them directly. */
 function precompress(): Plugin {
   let outDir = '';
   return {
@@ -14,7 +14,8 @@ function precompress(): Plugin {
       outDir = resolve(config.root, config.build.outDir);
     },
     closeBundle: () => {
-      // Also called after a failed build; its own error must not hide the cause.
+      // This hook also runs after a failed build. Do not mask the original error with a missing-directory
+      // error.
       if (!existsSync(outDir)) return;
       for (const name of readdirSync(outDir, { recursive: true, encoding: 'utf8' })) {
         const path = join(outDir, name);
@@ -34,10 +35,10 @@ interface Modules {
   getModuleInfo(id: string): { readonly isEntry: boolean; readonly importers: readonly string[] } | null;
 }
 
-/** What a person sees first after the login. */
+/** Modules of the first page shown after login. */
 const landingPage = /pages[\\/]datacenter[\\/](?:datacenter-page|summary)\.tsx$/;
 
-/** Whether the start or the landing page needs a module, by whatever chain of imports. */
+/** Returns true if the entry point or the landing page imports the module, directly or transitively. */
 function isAtStart(module: string, modules: Modules): boolean {
   const seen = new Set([module]);
   for (const id of seen) {
@@ -48,7 +49,10 @@ function isAtStart(module: string, modules: Modules): boolean {
   return false;
 }
 
-/** Two chunks of a group: what the start needs, and what pages share that come later; else the first page waits for all. */
+/**
+ * Splits a group into a chunk needed at startup and a chunk shared by later pages, so that the first page
+ * does not wait for the whole group.
+ */
 const named = (group: string) => (id: string, modules: Modules) =>
   isAtStart(id, modules) ? group : `${group}-later`;
 
@@ -58,14 +62,14 @@ export default defineConfig({
   plugins: [react(), precompress()],
   build: {
     target: 'es2022',
-    // Nothing inline: fonts and images are files of their own, as the content security policy wants it.
+    // The content security policy forbids inline assets, so emit fonts and images as separate files.
     assetsInlineLimit: 0,
     manifest: true,
     chunkSizeWarningLimit: 700,
     rolldownOptions: {
       output: {
-        // The gateway speaks HTTP/1.1, so a few files of some size load faster than many small ones. What many pages
-        // share goes together; what few need stays with them.
+        // The gateway uses HTTP/1.1, so a few larger files load faster than many small ones. Modules shared
+        // by many pages are grouped, and the rest stay in their page's chunk.
         codeSplitting: {
           groups: [
             {
@@ -99,7 +103,7 @@ export default defineConfig({
         changeOrigin: true,
         secure: false,
         ws: true,
-        // The page comes by plain HTTP here, and some browsers then keep no secure cookie.
+        // The dev server uses plain HTTP, over which some browsers reject `Secure` cookies.
         configure: (proxy) => {
           proxy.on('proxyRes', ({ headers }) => {
             const cookies = headers['set-cookie'];

@@ -1,4 +1,4 @@
-/** Login, users and permissions of the mock server. */
+/** Mock server routes for login, users and permissions. */
 import { privileges } from '@ryokan/api/privileges.ts';
 import { fail, ok, type Route } from './mock-reply.ts';
 
@@ -21,7 +21,7 @@ const cap = {
   mapping: { 'Mapping.Modify': 1 },
 };
 
-/** Every privilege, as an administrator has them. */
+/** All privileges, as granted to an administrator. */
 const everything = Object.fromEntries(privileges.map((name) => [name, 1]));
 
 const sessionOf = (username = '') => ({ username, CSRFPreventionToken: '00000000:mock', cap });

@@ -1,4 +1,4 @@
-/** The guest agent of the mock server. */
+/** Mock server routes for the guest agent. */
 import { GiB, ok, type Route } from './mock-reply.ts';
 
 const guest = '/nodes/([^/]+)/qemu/(\\d+)';

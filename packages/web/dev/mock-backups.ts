@@ -1,4 +1,4 @@
-/** Backup jobs, the state of the guests' backups, and notifications of the mock server. */
+/** Mock server routes for backup jobs, guest backup status and notifications. */
 import { fail, ok, type Route } from './mock-reply.ts';
 
 const now = () => Math.floor(Date.now() / 1000);

@@ -1,4 +1,4 @@
-/** The cluster of the mock server: three nodes, the last one offline. */
+/** Mock server routes for a three-node cluster whose last node is offline. */
 import { ok, type Route } from './mock-reply.ts';
 
 const addressOf = (index: number) => `192.0.2.${index + 1}`;

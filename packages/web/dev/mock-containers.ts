@@ -1,4 +1,4 @@
-/** Making containers on the mock server: the call itself, the catalogue of templates, a registry's tags. */
+/** Mock server routes for creating containers, including the template catalog and registry tags. */
 import { ok, type Route } from './mock-reply.ts';
 
 const template = (name: string, version: string, section: string, headline: string) => ({

@@ -1,4 +1,4 @@
-/** Made-up nodes, guests, storages and tasks, the same on every run. */
+/** Generates deterministic fake nodes, guests, storages and tasks. */
 
 export interface MockGuest {
   readonly vmid: number;
@@ -43,11 +43,11 @@ export interface MockData {
     vmid?: number;
     orphaned?: 1;
   }[];
-  /** Text of snippets by file name. */
+  /** Snippet contents by file name. */
   readonly snippets: Map<string, string>;
   bridges: string[];
   subscribe(listener: Listener): () => void;
-  /** How many streams are open. */
+  /** Returns the number of open event streams. */
   listeners(): number;
   emit: Listener;
   startTask(node: string, type: string, id: string, ms: number, done?: () => void, exit?: string): string;
@@ -69,7 +69,7 @@ const roles = [
   'desktop',
 ];
 
-/** A small generator with a fixed seed, so that screenshots can be compared. */
+/** Returns a seeded pseudorandom number generator, which keeps screenshots reproducible. */
 export function random(seed: number): () => number {
   let state = seed;
   return () => {

@@ -1,4 +1,4 @@
-/** Hardware of the node, cloud-init and its snippets of the mock server. */
+/** Mock server routes for node hardware, cloud-init and snippets. */
 import { ok, type Route } from './mock-reply.ts';
 
 const node = '/nodes/([^/]+)';

@@ -1,4 +1,4 @@
-/** Guests of the mock server: configuration, state, power. */
+/** Mock server routes for guest config, status and power actions. */
 import type { MockData, MockGuest } from './mock-data.ts';
 import { fail, GiB, type Handler, ok, type Params, type Route, resourceOf, rrd, wave } from './mock-reply.ts';
 

@@ -1,10 +1,10 @@
-/** Rules and load of high availability, and replication, in the made-up cluster. */
+/** Mock server routes for HA rules, load balancing and replication. */
 import { GiB, ok, type Route, resourceOf } from './mock-reply.ts';
 
 const digest = '0'.repeat(40);
 const now = () => Math.floor(Date.now() / 1000);
 
-/** The guest that stands on the wrong node until the plan is carried out. */
+/** VMID of the guest that is on the wrong node until the rebalancing plan is applied. */
 const misplaced = 104;
 
 export const haRoutes: readonly Route[] = [

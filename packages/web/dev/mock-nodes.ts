@@ -1,4 +1,4 @@
-/** Cluster, nodes and tasks of the mock server. */
+/** Mock server routes for the cluster, nodes and tasks. */
 import { type MockData, random } from './mock-data.ts';
 import { fail, GiB, ok, type Route, resourceOf, rrd, storageRow, wave } from './mock-reply.ts';
 

@@ -1,4 +1,4 @@
-/** What the routes of the mock server are made of. */
+/** Types and helpers shared by the mock server's routes. */
 import type { MockData, MockGuest } from './mock-data.ts';
 import { random } from './mock-data.ts';
 
@@ -10,7 +10,7 @@ export interface Reply {
 }
 export type Params = Readonly<Record<string, string>>;
 export type Handler = (data: MockData, match: RegExpExecArray, params: Params) => Reply;
-/** Method and path as a regular expression, and what answers. */
+/** A regular expression that matches the method and path, and the handler for it. */
 export type Route = readonly [string, Handler];
 
 export const GiB = 1024 ** 3;

@@ -1,4 +1,4 @@
-/** Answers of the mock server, by method and path. */
+/** Dispatches mock server requests by method and path. */
 import { accessRoutes } from './mock-access.ts';
 import { agentRoutes } from './mock-agent.ts';
 import { backupRoutes } from './mock-backups.ts';
@@ -28,7 +28,7 @@ const routes = [
 ];
 
 export function answer(data: MockData, verb: string, path: string, params: Params): Reply {
-  // Nothing stands in the way of what is made up.
+  // The mock server accepts every dry run.
   if (params['dry-run'] === '1') return ok({ 'dry-run': 1, accepted: 1, blocked: [] });
   for (const [pattern, handler] of routes) {
     const match = new RegExp(`^${pattern}$`).exec(`${verb} ${path}`);

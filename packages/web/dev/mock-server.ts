@@ -1,7 +1,7 @@
 /**
- * A stand-in for the API with made-up data, for looking at the pages and for layout tests only: 1,000 guests, tasks that
- * run, live events. It knows nothing of permissions or validation; the real server has tests of its own.
- * It serves dist/ too, with the content security policy of the gateway.
+ * A mock API server with fake data: 1,000 guests, running tasks and live events. It is only for previewing
+ * pages and for layout tests. It does not check permissions or validate input, which the real server's tests
+ * cover. It also serves dist/ with the gateway's content security policy.
  */
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -80,7 +80,10 @@ async function serveApi(
   response.end(JSON.stringify({ data: reply.data ?? null, ...failure }));
 }
 
-/** As a node sets it, but for `Secure`: this server speaks plain HTTP. */
+/**
+ * Returns the Set-Cookie value that a real node would send, without `Secure` because the mock server uses
+ * plain HTTP.
+ */
 function cookieAfter(call: string): string | undefined {
   const attributes = 'Path=/; HttpOnly; SameSite=Strict';
   if (call === 'POST /access/ticket') return `PVEAuthCookie=mock; ${attributes}`;

@@ -1,4 +1,4 @@
-/** Snapshots, clones and templates of the mock server. */
+/** Mock server routes for snapshots, clones and templates. */
 import type { MockData, MockGuest } from './mock-data.ts';
 import { fail, type Handler, ok, type Route, resourceOf } from './mock-reply.ts';
 
@@ -12,7 +12,7 @@ interface MockSnapshot {
 
 interface State {
   snapshots: MockSnapshot[];
-  /** The snapshot that the present state stands on. */
+  /** Parent snapshot of the current state. */
   parent: string | undefined;
 }
 
@@ -52,7 +52,7 @@ const guestOf = (data: MockData, match: RegExpExecArray) => data.guests.get(Numb
 const changed = (data: MockData, guest: MockGuest) =>
   data.emit('config', { path: `nodes/${guest.node}/qemu-server/${guest.vmid}.conf` });
 
-/** A task about a guest, whose end is told as a change of its configuration. */
+/** Returns a handler that starts a guest task and emits a config change event when the task finishes. */
 function task(
   type: string,
   ms: number,

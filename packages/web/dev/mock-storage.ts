@@ -1,4 +1,4 @@
-/** Storages and volumes of the mock server. */
+/** Mock server routes for storages and volumes. */
 import { fail, GiB, ok, type Route, rrd, storageRow } from './mock-reply.ts';
 
 function nodeStorage(node: string, storage: string) {
@@ -18,7 +18,7 @@ function nodeStorage(node: string, storage: string) {
   };
 }
 
-/** The newest one immutable, the one before protected. */
+/** Returns three backups. The newest is immutable and the second newest is protected. */
 const backupsOn = (storage: string, vmid: number) =>
   ['2026-12-03T01:00:00Z', '2026-12-02T01:00:00Z', '2026-12-01T01:00:00Z'].map((time, age) => {
     const ctime = Math.floor(Date.parse(time) / 1000);

@@ -1,4 +1,7 @@
-/** Runs the mock server: `node mock.js [port] [guests]`; DIST names the built pages. */
+/**
+ * Runs the mock server: `node mock.js [port] [guests]`. The DIST environment variable sets the directory of
+ * the built UI.
+ */
 import { startMockServer } from './mock-server.ts';
 
 const [, , port = '18006', guests = '1000'] = process.argv;

@@ -22,7 +22,7 @@ const ConsoleWindow = lazy(() => import('./pages/console-window.tsx'));
 const ConfirmNetwork = lazyPage('hostNetwork', () => import('./pages/confirm-network.tsx'));
 const NotFound = lazy(() => import('./pages/not-found.tsx'));
 
-// The router reads the address as soon as it is made.
+// Must run first, because the router reads the URL as soon as it is created.
 receiveOpenIdAnswer();
 const router = createBrowserRouter([
   { path: '/login', element: <LoginPage />, errorElement: <PageCrash /> },

@@ -1,4 +1,4 @@
-/** The pages as they are delivered, in a browser, on the mock server: for the test files of this folder. */
+/** Test fixture that serves a production build of the UI from the mock server and opens it in a browser. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,28 +11,28 @@ import { launchBrowser } from './browser.ts';
 
 interface Watched {
   readonly page: Page;
-  /** Sum of the layout shifts so far that no input explains. */
+  /** Returns the cumulative layout shift so far, excluding shifts caused by user input. */
   readonly shift: () => Promise<number>;
 }
 
 export interface BrowserWithPages {
-  /** The folder of the built pages. */
+  /** Directory that contains the build output. */
   readonly dist: string;
   readonly browser: Browser;
-  /** A logged-in page; layout shifts are counted from each load on. */
+  /** Opens a logged-in page. Layout shifts are counted from the start of each page load. */
   open(server: MockServer, path: string, size?: { width: number; height: number }): Promise<Watched>;
-  /** Ends the server and closes all pages afterwards. */
+  /** Runs `use` with a mock server, then closes all pages and stops the server. */
   withServer(guests: number, use: (server: MockServer) => Promise<void>): Promise<void>;
 }
 
-/** Builds the pages and starts the browser before the tests of a file; all of it ends after them. */
+/** Builds the UI and launches the browser before the tests of a file, and cleans up both afterward. */
 export function browserWithPages(): BrowserWithPages {
   let dist = '';
   let browser: Browser;
   beforeAll(async () => {
     dist = mkdtempSync(join(tmpdir(), 'ryokan-web-'));
     const root = fileURLToPath(new URL('..', import.meta.url));
-    // The test runner's own mode would bring in React's development build.
+    // The test runner's `NODE_ENV` would select React's development build.
     vi.stubEnv('NODE_ENV', 'production');
     await build({ root, mode: 'production', logLevel: 'error', build: { outDir: dist, emptyOutDir: true } });
     vi.unstubAllEnvs();

@@ -1,4 +1,4 @@
-/** Starts Debian's Chromium for tests: headless, with nothing that talks to the outside. */
+/** Launches Debian's Chromium for tests, headless and with background networking disabled. */
 import { type Browser, chromium } from 'playwright-core';
 
 export const chromiumPath = process.env.CHROMIUM ?? '/usr/bin/chromium';

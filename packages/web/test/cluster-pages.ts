@@ -1,10 +1,13 @@
-/** Pages and dialogs of high availability, replication, migration and backups that are looked at on the mock server only. */
+/**
+ * Scenarios for the HA, replication, migration and backup pages and dialogs. They are checked only against
+ * the mock server.
+ */
 import type { Page } from 'playwright-core';
 import type { PageToSee } from './pages.ts';
 
 const opened = (page: Page) => page.locator('[role=dialog]').waitFor();
 
-/** Opens an entry of the menu of a row: the first row and the first entry are 0. */
+/** Opens an entry of a row's menu. Both indexes are zero-based. */
 const fromMenu = (row: number, entry: number) => async (page: Page) => {
   await page.locator('.ry-menu-cell .ry-row-menu').nth(row).click();
   await page.getByRole('menuitem').nth(entry).click();
@@ -12,7 +15,7 @@ const fromMenu = (row: number, entry: number) => async (page: Page) => {
   await page.waitForTimeout(500);
 };
 
-/** Presses a button of a panel's header, counted from 0. */
+/** Clicks a panel header button by its zero-based index. */
 const fromPanel = (button: number) => async (page: Page) => {
   await page.locator('.ry-panel-actions button').nth(button).click();
   await opened(page);

@@ -1,12 +1,15 @@
 /**
- * The pages and dialogs of a container that are looked at. The containers are 200 (running) and 201, on a node `pve1`.
+ * Scenarios for the container pages and dialogs. They expect containers 200 (running) and 201 on node `pve1`.
  */
 import type { Page } from 'playwright-core';
 import type { PageToSee } from './pages.ts';
 
 const opened = (page: Page) => page.locator('[role=dialog]').waitFor();
 
-/** Opens the form of a row by the text that its first cell has, in any language a key of the configuration. */
+/**
+ * Opens the edit dialog of the row that contains `text`. Pass a config key, which is the same in every
+ * language.
+ */
 const form = (text: string) => async (page: Page) => {
   const row = page.getByRole('row').filter({ hasText: text });
   await row.waitFor();
@@ -18,7 +21,7 @@ const form = (text: string) => async (page: Page) => {
   await opened(page);
 };
 
-/** Opens the form of a row by its place. */
+/** Opens the edit dialog of a row by its index. */
 const formAt = (place: number) => async (page: Page) => {
   await page
     .locator('.ry-hardware-table tbody tr')
@@ -29,7 +32,7 @@ const formAt = (place: number) => async (page: Page) => {
   await opened(page);
 };
 
-/** Of all that can be added only mount points are for others than root@pam. */
+/** Users other than root@pam can only add mount points, so the Add button opens that dialog directly. */
 const add = async (page: Page) => {
   await page.locator('.ry-toolbar button').first().click();
   await opened(page);

@@ -1,4 +1,4 @@
-/** To be evaluated in a page: the names of the tables that have no room for all their columns. */
+/** Script to evaluate in a page. Returns the labels of the tables that are too narrow for their columns. */
 export const crampedTables = `[...document.querySelectorAll('.ry-table-scroller')]
   .filter(
     (one) =>

@@ -1,6 +1,6 @@
 /**
- * What only a browser can tell of the pages, with 1,000 and 10,000 made-up guests: how much the first page loads, that
- * nothing jumps while it fills and while live events come in, and that tree and tables stay small and quick.
+ * Tests that need a real browser, with up to 10,000 mock guests. They cover the download size of the first
+ * page, layout shifts during loading and live events, and the DOM size and speed of the tree and tables.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,16 +11,16 @@ import type { MockServer } from '../dev/mock-server.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 import { crampedTables } from './cramped-tables.ts';
 
-/** Of the first page, JavaScript, styles and HTML, gzipped. */
+/** Maximum gzipped size of the JavaScript, CSS and HTML of the first page. */
 const loadLimitKiB = 380;
-/** Above 0.1 a page counts as jumping (web.dev, Core Web Vitals); half of that is our limit. */
+/** Maximum cumulative layout shift. This is half of the Core Web Vitals threshold of 0.1 (see web.dev). */
 const shiftLimit = 0.05;
 
 const pages = browserWithPages();
 const { open, withServer } = pages;
 const phone = { width: 390, height: 844 };
 
-/** Every guest changes its state at once: the largest burst of events that a node can send. */
+/** Changes the state of all guests at once, which is the largest burst of events that a node can send. */
 async function burst(server: MockServer): Promise<void> {
   for (const guest of server.data.guests.values()) {
     server.data.emit('resource', {
@@ -107,7 +107,7 @@ describe('with 1,000 guests', () => {
   });
 });
 
-// Pages that a single node has too are looked at in test/browser/pages.test.ts.
+// Pages that also exist on a single node are covered by test/browser/pages.test.ts.
 test.each(['ha', 'replication'])('the tables of %s have room on a phone', async (tab) => {
   await withServer(20, async (server) => {
     const { page } = await open(server, `/datacenter/${tab}`, phone);
@@ -116,7 +116,10 @@ test.each(['ha', 'replication'])('the tables of %s have room on a phone', async 
   });
 });
 
-/** Heights of the buttons and fields in view, except those in a line of text or a table. */
+/**
+ * Returns the distinct heights of the visible buttons and fields, excluding those inside running text or
+ * tables.
+ */
 const controlHeights = (page: Page) =>
   page.evaluate(() => {
     const found = document.querySelectorAll(
@@ -141,7 +144,7 @@ test('buttons and fields have one height', async () => {
   });
 });
 
-/** Lets the page see another state of the cluster than the mock server has. */
+/** Overrides the mock server's cluster status for this page, and reloads the page. */
 async function showCluster(page: Page, rows: readonly object[]): Promise<void> {
   await page.route('**/cluster/status', (route) => route.fulfill({ json: { data: rows } }));
   await page.reload();
@@ -225,16 +228,17 @@ test('a plan that balances the load is confirmed, carried out, and then empty', 
 });
 
 describe('a message of a failure', () => {
-  /** On the page of a guest that is stopped, after a start that the server refused. */
+  /** Opens a tab of a stopped guest and triggers a start that the server rejects. */
   async function failStart(server: MockServer, tab: string, ready: string) {
     const { page } = await open(server, `/qemu/105/${tab}`);
-    // The place of the message depends on what the page shows, and a tab's code may still be loading.
+    // Wait for the tab, whose code may still be loading. The position of the toast depends on the page
+    // content.
     await page.locator(ready).waitFor();
     await page.route('**/status/start', (route) =>
       route.fulfill({ status: 500, json: { message: 'not enough memory', data: null } }),
     );
     await page.locator('.ry-page-actions button').first().click();
-    // At once: it leaves by itself.
+    // Measure the toast immediately, because it is dismissed automatically.
     const box = await page.locator('.ry-toast').filter({ hasText: 'not enough memory' }).boundingBox();
     return { page, box };
   }
@@ -287,7 +291,8 @@ describe('several tabs', () => {
       await rename('seen-by-both', second);
       expect(server.data.listeners()).toBe(1);
       await first.close();
-      // The server may still count the closed tab's stream: what is sent now can be lost, what is sent soon must come.
+      // The server may still count the closed tab's stream, so an event sent now can be lost. Resend until
+      // one arrives.
       const heading = second.getByRole('heading', { name: 'seen-by-the-second' });
       await expect
         .poll(
@@ -310,10 +315,11 @@ describe('several tabs', () => {
       await second.goto(`${server.url}/qemu/101/summary`);
       await second.locator('h1').waitFor();
       await second.bringToFront();
-      // Busy for longer than the test takes; the page goes when the context is closed.
+      // Block the first tab for longer than the test runs. It is destroyed when the context closes.
       void first.evaluate('for (const end = Date.now() + 60_000; Date.now() < end;);').catch(() => undefined);
       await expect.poll(() => server.data.listeners(), { timeout: 20_000 }).toBe(2);
-      // With the new stream the page reads everything anew: the old name may still come after the first event.
+      // Retry, because the page refetches everything when it opens the new stream, and the old name can
+      // arrive after the first event.
       const heading = second.getByRole('heading', { name: 'seen-all-the-same' });
       const renamed = async () => {
         server.data.emit('resource', {
@@ -344,7 +350,8 @@ describe('with 10,000 guests', () => {
       await tree.focus();
       await page.keyboard.press('End');
       await page.locator('[role=treeitem]', { hasText: 'local' }).last().waitFor();
-      // At once, as a person types: a busy machine otherwise makes pauses between the letters.
+      // Send the keys concurrently, as fast as a user types. On a busy machine, awaiting each key would cause
+      // pauses between them.
       await Promise.all([...'10099'].map((letter) => page.keyboard.press(letter)));
       await page.keyboard.press('Enter');
       await page.waitForURL('**/qemu/10099/**');

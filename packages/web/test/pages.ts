@@ -1,36 +1,42 @@
-/** Every page and dialog that is looked at, with how to get there: on the mock server and on a real node. */
+/**
+ * Lists every page and dialog that the UI checks visit, with the steps to open it. Used with both the mock
+ * server and a real node.
+ */
 import type { Page } from 'playwright-core';
 
 export interface PageToSee {
   readonly name: string;
-  /** On a node `pve1` with the guests 100 (running), 101 and 105. */
+  /** URL path. Assumes a node `pve1` with guests 100 (running), 101 and 105. */
   readonly path: string;
   readonly loggedOut?: true;
-  /** True: a real node would need a guest with a whole operating system for it. */
+  /**
+   * True if the scenario runs only against the mock server, for example because it needs a guest with a full
+   * operating system.
+   */
   readonly mockOnly?: true;
-  /** What `act` opens belongs to the frame and stays when another page is opened. */
+  /** True if `act` opens part of the app frame, which stays open after navigating to another page. */
   readonly ofFrame?: true;
   readonly act?: (page: Page) => Promise<void>;
-  /** What has to be done again on a phone to see the same. */
+  /** Additional steps needed to reach the same view on a phone. */
   readonly actOnPhone?: (page: Page) => Promise<void>;
 }
 
 const settle = (page: Page) => page.waitForTimeout(500);
 
-/** Runs in the page, whose types this project does not have. */
+/** Runs in the browser. The cast is needed because this project has no DOM types. */
 const hasVmid = (): boolean => {
   const page = globalThis as unknown as { document: { querySelector(of: string): { value: string } | null } };
   return Boolean(page.document.querySelector('#vmid')?.value);
 };
 
-/** The step of the container wizard that is not left without a choice. */
+/** Fills in the container wizard's template step, which has required fields. */
 async function fillTemplate(page: Page): Promise<void> {
   await page.selectOption('#ostemplate', { index: 1 });
   await page.fill('#password', 'long enough');
   await page.fill('#password-again', 'long enough');
 }
 
-/** What can be added to a guest, in the order of the menu. */
+/** Devices that can be added to a VM, in menu order. */
 const addable = [
   'disk',
   'cdrom',
@@ -50,17 +56,19 @@ const addable = [
   'numanode',
 ];
 
-/** Offered to root@pam alone. */
+/** Devices that only root@pam can add. */
 const ofRoot: ReadonlySet<string> = new Set(['parallel', 'sharedmemory']);
 
-/** Opens the form of a row of the cloud-init table, counted from 0; -1 is the last. */
+/**
+ * Opens the edit dialog of a row in the cloud-init table. The index is zero-based, and -1 is the last row.
+ */
 const onRow = (row: number) => async (page: Page) => {
   const buttons = page.locator('.ry-hardware-table tbody tr').nth(row).locator('.ry-actions-cell button');
   await buttons.last().click();
   await settle(page);
 };
 
-/** Opens the dialog of a device: its form, its menu, or what stands at a place of the menu. */
+/** Opens a device's edit dialog, its menu, or the menu entry with the given index. */
 const onDevice = (key: string, what: 'edit' | 'menu' | number) => async (page: Page) => {
   const buttons = page
     .getByRole('row')
@@ -206,7 +214,7 @@ export const pages: readonly PageToSee[] = [
     name: `guest-backups-restore-${way}`,
     // The real node has no backups.
     mockOnly: true,
-    // Only a stopped guest can be replaced.
+    // Only a stopped guest can be overwritten.
     path: way === 'disk' ? '/qemu/100/backups' : '/qemu/105/backups',
     act: async (page: Page) => {
       await page.locator('.ry-menu-cell .ry-row-menu').first().click();
@@ -217,7 +225,7 @@ export const pages: readonly PageToSee[] = [
   })),
   {
     name: 'datacenter-backups-key',
-    // It leaves a storage behind whose server does not exist.
+    // This scenario leaves behind a storage that points to a nonexistent server.
     mockOnly: true,
     path: '/datacenter/storage',
     act: async (page) => {
@@ -332,7 +340,8 @@ export const pages: readonly PageToSee[] = [
   {
     name: 'guest-console',
     path: '/qemu/100/console',
-    // Connected, its buttons can be pressed; the mock server has nobody to connect to.
+    // The buttons are enabled once the console connects. Ignore the timeout, because the mock server has no
+    // console to connect to.
     act: (page) =>
       page
         .locator('.ry-console-bar button:enabled')
@@ -479,7 +488,7 @@ export const pages: readonly PageToSee[] = [
     name: `wizard-${index}-${step}`,
     path: '/create/qemu?node=pve1',
     act: async (page: Page) => {
-      // The next free ID comes from the server; without one the first step is not left.
+      // Wait for the next free VMID from the server. The first step cannot be completed without it.
       await page.waitForFunction(hasVmid);
       for (let i = 0; i < index; i++) {
         if (i === 1) await page.selectOption('#iso', { index: 1 });

@@ -1,5 +1,7 @@
 /**
- * Screenshots of every page on the mock server, in both languages and themes, at several widths; axe on each page.
+ * Takes screenshots of every page on the mock server in both languages and themes and at several widths, and
+ * runs axe on each page.
+ *
  * Usage: node shots.js [out dir] [pages, as a regular expression] [--quick]
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -50,7 +52,10 @@ async function check(page: Page, name: string): Promise<void> {
   }
 }
 
-/** Language, theme and width; `VARIANTS=en:light:1920,ja:dark:390` names others. */
+/**
+ * Combinations of language, theme and width. Override them with, for example,
+ * `VARIANTS=en:light:1920,ja:dark:390`.
+ */
 const variants = (
   process.env.VARIANTS ?? (quick ? 'en:light:1440' : 'en:light:1440,ja:dark:1920,ja:light:390,en:dark:390')
 )

@@ -1,20 +1,25 @@
 /**
- * One event stream for all tabs of a browser. The server speaks HTTP/1.1, of which a browser opens six connections to a
- * host: a stream in each tab and console window would soon leave none for anything else. So the tab that holds a lock
- * (Web Locks) has the stream and hands its events to the others (BroadcastChannel). When it is closed, another gets the
- * lock; when it hangs or sleeps, a tab that somebody looks at takes the lock from it.
+ * Shares one event stream between all tabs of a browser. The server uses HTTP/1.1, where browsers allow only
+ * six connections per host, so one stream per tab and console window would soon use them all.
+ *
+ * The tab that holds a Web Lock is the leader. It opens the stream and forwards the events to the other tabs
+ * over a BroadcastChannel. When the leader closes, another tab acquires the lock. When the leader hangs or is
+ * suspended, a visible tab steals the lock.
  */
 import { clusterEvents } from '@ryokan/api/methods/cluster/cluster.ts';
 
-/** Kinds of events that the server sends on a stream without a task. */
+/** Event types that the server sends on a stream that is not subscribed to a task. */
 const eventTypes = ['hello', 'resource', 'task', 'config', 'warning'] as const;
 export type EventType = (typeof eventTypes)[number];
 
 export interface StreamListener {
-  /** `hello` comes first on each connection: what happened before it is lost. */
+  /** Every connection starts with a `hello` event. Earlier events are not replayed. */
   onEvent(type: EventType, data: unknown): void;
   onLost(): void;
-  /** The browser gave up, because the server answered with an error: does the login still hold? */
+  /**
+   * Called when the browser stops reconnecting because the server returned an error. The session may have
+   * expired.
+   */
   onRefused(): void;
 }
 
@@ -22,18 +27,18 @@ type Message =
   | { readonly kind: 'event'; readonly type: EventType; readonly data: unknown }
   /** The stream is interrupted. */
   | { readonly kind: 'lost' }
-  /** A tab asks whether there is a stream. */
+  /** A follower asks the leader for the state of the stream. */
   | { readonly kind: 'ask' }
-  /** There is one, and it is connected. */
+  /** The leader replies that the stream is connected. */
   | { readonly kind: 'live' };
 
-/** How often a visible tab without the stream asks for a sign of life; it waits as long for the answer. */
+/** Interval at which a visible follower tab pings the leader. Also the timeout for the reply. */
 const askEveryMs = 5_000;
 const longestPauseMs = 30_000;
 
-/** Joins the stream of this login; returns the function that leaves it. */
+/** Subscribes to the user's shared event stream. Returns a function that unsubscribes. */
 export function joinEventStream(username: string, listener: StreamListener): () => void {
-  // Without a secure context there are no locks: each tab has a stream of its own then.
+  // Web Locks require a secure context. Without them, each tab opens its own stream.
   if (!('locks' in navigator) || typeof BroadcastChannel === 'undefined') return openSource(listener).close;
   const name = `ryokan-events:${username}`;
   const channel = new BroadcastChannel(name);
@@ -67,7 +72,9 @@ export function joinEventStream(username: string, listener: StreamListener): () 
     own?.close();
     own = undefined;
   };
-  /** Waits for the lock, leads while it has it, and queues again when it was taken away. */
+  /**
+   * Waits for the lock and acts as the leader while holding it. Queues for the lock again if it is stolen.
+   */
   const compete = async (steal: boolean): Promise<void> => {
     turn.abort();
     turn = new AbortController();
@@ -75,7 +82,7 @@ export function joinEventStream(username: string, listener: StreamListener): () 
     try {
       await navigator.locks.request(name, steal ? { steal } : { signal: mine }, lead);
     } catch {
-      // Left, or taken by a tab that got no answer from this one.
+      // Either this tab unsubscribed, or another tab stole the lock after this one failed to respond.
     }
     if (mine.aborted || left.signal.aborted) return;
     step();
@@ -101,7 +108,7 @@ export function joinEventStream(username: string, listener: StreamListener): () 
   };
 }
 
-/** What a tab without the stream makes of what it hears. */
+/** Creates the handler for the leader's messages in a tab that does not own the stream. */
 function makeFollower(listener: StreamListener) {
   let connected = false;
   let asked = false;
@@ -113,7 +120,7 @@ function makeFollower(listener: StreamListener) {
         connected = true;
         listener.onEvent(message.type, message.data);
       } else if (message.kind === 'live' && !connected) {
-        // Between this answer and what comes later there is no gap: the channel is heard already.
+        // No events can be missed after this reply, because this tab is already listening on the channel.
         connected = true;
         listener.onEvent('hello', {});
       } else if (message.kind === 'lost') {
@@ -124,7 +131,7 @@ function makeFollower(listener: StreamListener) {
     asks: () => {
       asked = true;
     },
-    /** Nobody answered the last question. */
+    /** Returns true if the last ping got no reply. */
     isDeserted: () => asked,
     expectNothing: () => {
       asked = false;
@@ -141,7 +148,7 @@ interface Source {
   close(): void;
 }
 
-/** The stream itself; opens again after each failure, with longer and longer pauses. */
+/** Opens the `EventSource` and reconnects with exponential backoff after each failure. */
 function openSource(listener: StreamListener): Source {
   let source: EventSource | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;

@@ -1,6 +1,7 @@
 /**
- * What differs between virtual machines and containers, as data: their pages are the same and ask here for operations and
- * words. Operations of single dialogs stand beside those, so that they are loaded with them.
+ * Describes the differences between VMs and containers as data. Both use the same pages, which look up API
+ * methods and labels here. Methods that only one dialog needs are defined next to that dialog, so that they
+ * are loaded with it.
  */
 import type { GuestAction } from '@ryokan/api/guest-actions.ts';
 import type { Method } from '@ryokan/api/method.ts';
@@ -37,28 +38,28 @@ import type { PlainKey } from '../i18n/index.ts';
 
 export type GuestType = 'qemu' | 'lxc';
 
-/** Which guest an operation is about, as its path names it. */
+/** Identifies a guest by the components of its API path. */
 export interface GuestRef {
   readonly type: GuestType;
   readonly node: string;
   readonly vmid: number;
 }
 
-/** Actions that are one call without a form. */
+/** Actions that need a single API call and no form. */
 export type PowerAction = Exclude<
   GuestAction,
   'console' | 'snapshot' | 'rollback' | 'clone' | 'migrate' | 'template' | 'edit' | 'remove'
 >;
 
 interface Power {
-  /** Those that the kind has, in the order of the menu. */
+  /** Power actions that this guest type supports, in menu order. */
   readonly power: Readonly<Partial<Record<PowerAction, Method>>>;
-  /** What is asked before an action that interrupts the guest's work. */
+  /** Confirmation prompts for actions that interrupt the guest. */
   readonly confirm: Readonly<Partial<Record<PowerAction, PlainKey>>>;
 }
 
 const virtualMachine = {
-  /** Stands before the number: `VM 100`. */
+  /** Prefix for the VMID, as in `VM 100`. */
   short: 'VM',
   config: qemuConfigGet,
   setConfig: qemuConfigSet,
@@ -110,7 +111,10 @@ const container = {
 
 const kinds = { qemu: virtualMachine, lxc: container } as const;
 
-/** Operations of the kind: each of the union that both kinds have, with the same parameters `node` and `vmid`. */
+/**
+ * Returns the API methods for the guest's type. Both types have the same set of methods, which take the
+ * parameters `node` and `vmid`.
+ */
 export function kindOf(guest: { readonly type: GuestType }): (typeof kinds)[GuestType] {
   return kinds[guest.type];
 }
@@ -119,7 +123,10 @@ export function powerOf(guest: { readonly type: GuestType }): Power {
   return kinds[guest.type];
 }
 
-/** `VM 100 (web-1)`, `CT 200`; a VM without a name is called `VM 100` by the API. */
+/**
+ * Returns a display name such as `VM 100 (web-1)` or `CT 200`. The API names an unnamed VM `VM 100`, and that
+ * name is not repeated in parentheses.
+ */
 export function nameOf(guest: {
   readonly type: GuestType;
   readonly vmid: number;

@@ -1,4 +1,4 @@
-/** The lists that the frame always has, and questions many pages ask. */
+/** Hooks for the lists that the app shell always keeps loaded and for queries that many pages share. */
 import { clusterResources, clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
 import type { UseQueryResult } from '@tanstack/react-query';
 import { useMemo } from 'react';
@@ -27,7 +27,7 @@ export function useGuest(vmid: number): { guest: Guest | undefined; loaded: bool
   return { guest, loaded };
 }
 
-/** Names of the nodes, online ones first. */
+/** Returns the node names, online nodes first. */
 export function useNodeNames(): string[] {
   const { rows } = useResources();
   return useMemo(
@@ -44,7 +44,7 @@ export function useNodeNames(): string[] {
   );
 }
 
-/** Tasks of one guest that run now: while there are any, the guest is busy. */
+/** Returns the guest's running tasks. The guest counts as busy while it has any. */
 export function useRunningTasks(vmid: number): Task[] {
   const tasks = useTasks();
   return useMemo(
@@ -53,7 +53,7 @@ export function useRunningTasks(vmid: number): Task[] {
   );
 }
 
-/** A guest's configuration as the API answers it: numbers, texts and property strings by key. */
+/** A guest config as returned by the API. Values are numbers, strings or property strings. */
 export type Config = Readonly<Record<string, unknown>> & { readonly digest: string };
 
 export function useGuestConfig(guest: GuestRef): UseQueryResult<Config, Error> {

@@ -1,6 +1,7 @@
 /**
- * Live updates: one event stream of the server patches the cached lists of resources and tasks and marks what else
- * changed as old. Nothing polls. Events arrive in bursts (a node that starts 100 guests), so they are applied together.
+ * Keeps the query cache current without polling. Server events patch the cached resource and task lists and
+ * invalidate other affected queries. Events are applied in batches because they arrive in bursts, for example
+ * when a node starts 100 guests.
  */
 import { clusterResources, clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
 import { nodeWarnings } from '@ryokan/api/methods/node/nodes.ts';
@@ -12,7 +13,7 @@ import { api, session } from './session.ts';
 
 export const resourcesKey = callKey(clusterResources, {});
 export const tasksKey = callKey(clusterTasks, {});
-/** Rows of ended tasks kept in the drawer; the task pages ask for more. */
+/** Maximum number of tasks cached for the task drawer. The task pages fetch more on their own. */
 const keptTasks = 200;
 const flushMs = 120;
 
@@ -39,7 +40,7 @@ export function useConnection(): Connection {
 
 type ResourceChange = Resource | { readonly id: string; readonly removed: 1 };
 
-/** Applies changes by id; rows that are new go to the end. Returns the same array when nothing changed. */
+/** Returns `rows` with the changes applied by ID. New rows are appended. */
 export function patchResources(
   rows: readonly Resource[],
   changes: ReadonlyMap<string, ResourceChange>,
@@ -56,7 +57,7 @@ export function patchResources(
   return next;
 }
 
-/** Puts task rows in by UPID: running ones first, then the newest. */
+/** Merges the changed tasks into `rows` by UPID. Sorts running tasks first, then newest first. */
 export function patchTasks(rows: readonly Task[], changes: ReadonlyMap<string, Task>): Task[] {
   const byUpid = new Map(rows.map((row) => [row.upid, row]));
   for (const [upid, task] of changes) byUpid.set(upid, task);
@@ -79,7 +80,7 @@ export function onTaskEnd(listener: (task: Task) => void): () => void {
 
 const openListeners = new Set<() => void>();
 
-/** Calls `listener` each time the event stream opens: events before that are lost. */
+/** Calls `listener` each time the event stream connects. Events from before that point have been missed. */
 export function onStreamOpen(listener: () => void): () => void {
   openListeners.add(listener);
   return () => openListeners.delete(listener);
@@ -106,20 +107,26 @@ function flush(): void {
   }
 }
 
-/** Which guest a configuration document belongs to: `nodes/n/qemu-server/100.conf`. */
+/** Returns the guest that a config path such as `nodes/n/qemu-server/100.conf` belongs to. */
 export function guestOfDocument(path: string): { node: string; vmid: number } | undefined {
   const match = /^nodes\/([^/]+)\/(?:qemu-server|lxc)\/(\d+)\.conf$/.exec(path);
   return match ? { node: match[1] as string, vmid: Number(match[2]) } : undefined;
 }
 
-/** Guests whose removal this page asked for: their documents go, so there is nothing to read again. */
+/**
+ * VMIDs of guests that this tab is removing. Their configs are about to be deleted, so their queries must not
+ * be refetched.
+ */
 const leaving = new Set<number>();
 
-/** Says that a guest goes: its pages ask no more about it. The result takes that back. */
+/**
+ * Marks a guest as being removed, so that its config events stop triggering refetches. Returns a function
+ * that clears the mark.
+ */
 export function leaveGuest(vmid: number): () => void {
   leaving.add(vmid);
   const stay = () => leaving.delete(vmid);
-  // A guest of the same number may come later.
+  // Expire the mark, because the VMID may be reused.
   setTimeout(stay, 30_000);
   return stay;
 }
@@ -139,7 +146,7 @@ function configChanged(path: string): void {
   });
 }
 
-/** Joins the event stream; returns the function that leaves it. */
+/** Subscribes to the event stream. Returns a function that unsubscribes. */
 export function startLive(): () => void {
   const username = session()?.username;
   if (username === undefined) return () => undefined;
@@ -150,16 +157,16 @@ export function startLive(): () => void {
         clearTimeout(lostTimer);
         lostTimer = undefined;
         setConnection('live');
-        // Whatever happened while nobody listened: fetch what is on the page again.
+        // Events may have been missed while disconnected, so refetch all active queries.
         void queryClient.invalidateQueries();
         for (const listener of openListeners) listener();
       } else apply(type, data);
     },
     onLost: () => {
-      // A short gap (a restart of the daemon) is nobody's business.
+      // Do not report short interruptions, such as a daemon restart.
       lostTimer ??= setTimeout(() => setConnection('lost'), 3_000);
     },
-    // A call of any kind tells whether the login still holds.
+    // Make an arbitrary API call to check the session. A 401 response ends it.
     onRefused: () => void api.call(clusterTasks, {}).catch(() => undefined),
   });
   return () => {
@@ -169,7 +176,7 @@ export function startLive(): () => void {
   };
 }
 
-/** One event that the server sent, in the shapes that `cluster.events` describes. */
+/** Applies a server event. The payload formats are defined by `cluster.events`. */
 function apply(type: Exclude<EventType, 'hello'>, data: unknown): void {
   switch (type) {
     case 'resource':

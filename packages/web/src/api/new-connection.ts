@@ -1,15 +1,21 @@
-/** Confirmations of changes that may lock the browser out: nodes accept them only over connections that are newer than the change. */
+/**
+ * Confirms changes that could lock the browser out. A node accepts such a confirmation only over a connection
+ * that was opened after the change.
+ */
 import { isTooEarly, RyokanError } from '@ryokan/api/errors.ts';
 
-/** The node reverts a change before that (ms). */
+/** Overall timeout for retries. The node reverts an unconfirmed change before this expires. */
 const patience = 45_000;
 const pause = 200;
-/** For one attempt (ms): a connection that the change cuts off must not keep the next one waiting. A node takes up to 15 s to answer. */
+/**
+ * Timeout for one attempt, so that a connection broken by the change does not block the next attempt. A node
+ * may take up to 15 s to respond.
+ */
 const attemptPatience = 16_000;
 
 /**
- * Repeats `call` until it comes through over a new connection; the node closes an older one after it has said so. Rejects with what
- * else the node answers, or with the last error when it did not answer in time.
+ * Retries `call` until it succeeds over a new connection. The node rejects a call on an older connection and
+ * then closes that connection. Rejects with any other error from the node, or with the last error on timeout.
  */
 export async function overNewConnection<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const end = Date.now() + patience;

@@ -1,6 +1,7 @@
 /**
- * Logins at an OpenID provider. The browser leaves for the provider and comes back to the first address of this server,
- * as the provider knows it; what was begun is kept by the tab alone, so that nobody can slip in a login of their own.
+ * Implements OpenID login. The browser is redirected to the provider and returns to this server's root URL,
+ * which is the redirect URL known to the provider. The pending login is stored only in this tab, so an
+ * attacker cannot inject a login of their own (login CSRF).
  */
 import { openidAuthUrl, openidLogin } from '@ryokan/api/methods/access/access-openid.ts';
 import { enter, loginClient } from './session.ts';
@@ -9,17 +10,17 @@ const storageKey = 'ryokan.openid';
 
 interface Begun {
   readonly state: string;
-  /** Where to go after the login, a path. */
+  /** Path to navigate to after login. */
   readonly next: string;
 }
 
 export interface OpenIdAnswer extends Begun {
   readonly code: string;
-  /** What the provider says went wrong. */
+  /** Error reported by the provider. */
   readonly error: string;
 }
 
-/** Sends the browser to the provider of a realm. */
+/** Redirects the browser to the realm's OpenID provider. */
 export async function beginOpenIdLogin(realm: string, next: string): Promise<void> {
   const url = await loginClient.call(openidAuthUrl, { realm, 'redirect-url': location.origin });
   const state = new URL(url).searchParams.get('state') ?? '';
@@ -29,7 +30,10 @@ export async function beginOpenIdLogin(realm: string, next: string): Promise<voi
 
 let answer: OpenIdAnswer | undefined;
 
-/** Call before the pages look at the address: takes the provider's answer out of it and goes on to the login. */
+/**
+ * Extracts the provider's response from the URL and replaces the URL with that of the login page. Must be
+ * called before the router reads the URL.
+ */
 export function receiveOpenIdAnswer(): void {
   const search = new URLSearchParams(location.search);
   const state = search.get('state');
@@ -51,14 +55,14 @@ function takeBegun(): Begun | undefined {
   }
 }
 
-/** The answer that has come with this page, once. */
+/** Returns and clears the provider's response that arrived with this page load. */
 export function takeOpenIdAnswer(): OpenIdAnswer | undefined {
   const taken = answer;
   answer = undefined;
   return taken;
 }
 
-/** Completes a login; throws ApiError as `login` does. */
+/** Completes the login. Throws an `ApiError` on failure, like `login`. */
 export async function completeOpenIdLogin({ code, state }: OpenIdAnswer): Promise<void> {
   enter(await loginClient.call(openidLogin, { code, state, 'redirect-url': location.origin }));
 }

@@ -1,14 +1,20 @@
-/** What the user may do with single objects, as far as the server says it. It decides what is offered, not what is allowed. */
+/**
+ * Checks the user's privileges on individual objects, as reported by the server. These checks only control
+ * what the UI offers and do not enforce access.
+ */
 import { accessPermissions } from '@ryokan/api/methods/access/access.ts';
 import { useCallback } from 'react';
 import { useCall } from './query.ts';
 import type { Guest } from './rows.ts';
 import { session } from './session.ts';
 
-/** Privileges by path; 1 where they hold below the path too. */
+/** Privileges by path. A value of 1 means that the privilege propagates to child paths. */
 export type PermissionTable = Readonly<Record<string, Readonly<Record<string, 0 | 1>>>>;
 
-/** The nearest path that is listed decides: itself, or one above whose privileges propagate. */
+/**
+ * Checks a privilege against the nearest listed path, which is either `path` itself or an ancestor. Only
+ * propagating privileges are inherited from an ancestor.
+ */
 export function isGranted(table: PermissionTable, path: string, privilege: string): boolean {
   const own = table[path];
   if (own) return privilege in own;
@@ -22,7 +28,10 @@ export function isGranted(table: PermissionTable, path: string, privilege: strin
 
 export type Can = (path: string, privilege: string) => boolean;
 
-/** Until the answer is there, everything is offered: buttons must not appear late. */
+/**
+ * Returns a privilege check. It grants everything until the permissions have loaded, so that buttons do not
+ * appear late.
+ */
 export function useCan(): Can {
   const isRoot = session()?.username === 'root@pam';
   const { data } = useCall(accessPermissions, {}, { enabled: !isRoot, staleTime: 60_000 });
@@ -32,6 +41,6 @@ export function useCan(): Can {
   );
 }
 
-/** A guest's own path, or that of its pool. */
+/** Checks a privilege on the guest or on its pool. */
 export const canOnGuest = (can: Can, guest: Guest, privilege: string): boolean =>
   can(`/vms/${guest.vmid}`, privilege) || (guest.pool !== undefined && can(`/pool/${guest.pool}`, privilege));

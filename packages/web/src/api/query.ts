@@ -1,4 +1,4 @@
-/** Reading by method record through TanStack Query. Live events keep the caches fresh (see live.ts). */
+/** Runs API queries through TanStack Query. Live events keep the cache current (see live.ts). */
 
 import { ApiError } from '@ryokan/api/client.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
@@ -22,19 +22,25 @@ export const queryClient = new QueryClient({
 });
 
 export interface QueryOptions {
-  /** False: do not ask (yet). */
+  /** Set to false to disable the query. */
   readonly enabled?: boolean;
-  /** Ask again every so many milliseconds while the page is visible; 0 pauses. Only for measurements. */
+  /** Polling interval while the page is visible, or 0 to pause polling. Use only for metrics. */
   readonly everyMs?: number;
   readonly staleTime?: number;
 }
 
-/** Cache key of a call. Config events find their queries by the parameters in it. */
+/**
+ * Returns the cache key of a call. It includes the parameters, which config events use to find the affected
+ * queries.
+ */
 export function callKey(method: { readonly id: string }, params: object): QueryKey {
   return [method.id, params];
 }
 
-/** Of a method that goes by the kind of a guest the answer is what either kind gives. */
+/**
+ * Queries an API method. If `method` depends on the guest type, the result type is the union of the VM and
+ * container results.
+ */
 export function useCall<M extends Method>(
   method: M,
   params: ParamsOf<M>,
@@ -50,7 +56,7 @@ export function useCall<M extends Method>(
   }) as UseQueryResult<ResultOf<M>, Error>;
 }
 
-/** Marks every cached answer of a method as old, whatever its parameters. */
+/** Invalidates all cached responses of the given methods, regardless of parameters. */
 export function invalidate(...methods: readonly { readonly id: string }[]): Promise<void> {
   const ids = new Set(methods.map((method) => method.id));
   return queryClient.invalidateQueries({ predicate: ({ queryKey }) => ids.has(queryKey[0] as string) });

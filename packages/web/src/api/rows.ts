@@ -1,4 +1,4 @@
-/** Row types of the lists that live events keep fresh, and small questions about them. */
+/** Row types and helpers for the resource and task lists that live events keep current. */
 import { type GuestState, type PowerState, powerState } from '@ryokan/api/guest-actions.ts';
 import type { Resource as ResourceSchema, TaskListRow } from '@ryokan/api/schema/resource.ts';
 import type { Static } from '@ryokan/api/schema/types.ts';
@@ -33,7 +33,7 @@ export type Condition =
   | 'unavailable'
   | 'error';
 
-/** What the status icon of a row shows. */
+/** Returns the state that the row's status icon shows. */
 export function condition(row: Resource): Condition {
   if (row.error) return 'error';
   if (row.type === 'node')
@@ -51,11 +51,11 @@ const offlineReasons = {
   stranger: 'node.offline.stranger',
 } as const;
 
-/** Message that says why a node is offline; undefined when that is not known. */
+/** Returns the translation key that explains why a node is offline, or undefined if the reason is unknown. */
 export const offlineReason = ({ reason }: Resource) =>
   reason === undefined ? undefined : offlineReasons[reason];
 
-/** The page of an object. */
+/** Returns the URL path of the resource's page. */
 export function pathOf(row: Resource): string {
   switch (row.type) {
     case 'node':
@@ -70,7 +70,7 @@ export function pathOf(row: Resource): string {
   }
 }
 
-/** The name people know an object by. */
+/** Returns the display name of a resource. */
 export function labelOf(row: Resource): string {
   if (isGuest(row)) return row.name ? `${row.vmid} ${row.name}` : String(row.vmid);
   return row.storage ?? row.node ?? row.name ?? row.id;
@@ -82,7 +82,7 @@ export function tagsOf(row: { readonly tags?: string | undefined }): string[] {
 
 export type Outcome = 'running' | 'ok' | 'warning' | 'failed' | 'unknown';
 
-/** How a task stands, from its list row. */
+/** Returns the outcome of a task from its row in the task list. */
 export function outcome(task: Pick<Task, 'endtime' | 'status'>): Outcome {
   if (task.endtime === undefined) return 'running';
   if (task.status === 'OK') return 'ok';

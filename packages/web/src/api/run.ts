@@ -1,4 +1,7 @@
-/** Starting changes: calls with a message when they fail, and tasks that are followed to their end. */
+/**
+ * Runs API calls that make changes, shows their errors as toasts, and tracks the resulting tasks until they
+ * finish.
+ */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { taskLog, taskStatus } from '@ryokan/api/methods/node/tasks.ts';
@@ -12,18 +15,21 @@ import { onStreamOpen, onTaskEnd } from './live.ts';
 import { outcome, type Task } from './rows.ts';
 import { api } from './session.ts';
 
-/** Tasks that this page started, each with the guest that it makes, if any: their ends are told wherever the user is. */
+/**
+ * Tasks started by this tab, by UPID. The value is the page path of the guest that the task creates, if any.
+ * A toast reports each task's result on whichever page the user is on.
+ */
 const mine = new Map<string, string | undefined>();
 let showTask: (upid: string) => void = () => undefined;
 let showPage: (path: string) => void = () => undefined;
 
-/** The frame says how a task and a page are opened. */
+/** Registers the app shell's callbacks for opening a task and a page. */
 export function setOpeners(open: { task: (upid: string) => void; page: (path: string) => void }): void {
   showTask = open.task;
   showPage = open.page;
 }
 
-/** Tells how tasks of this page ended. Call once at start. */
+/** Shows a toast whenever a task started by this tab finishes. Call once at startup. */
 export function announceTaskEnds(): () => void {
   return onTaskEnd((task) => {
     if (!mine.has(task.upid)) return;
@@ -40,12 +46,12 @@ export function announceTaskEnds(): () => void {
   });
 }
 
-/** A task that failed or warned: why, and the way to its log. */
+/** Shows a toast for a task that failed or had warnings, with the reason and a link to the log. */
 async function tellTrouble(task: Pick<Task, 'upid' | 'type' | 'id'>, exit: AnyText): Promise<void> {
   const { upid } = task;
   const warned = String(exit).startsWith('WARNINGS');
   const node = parseUpid(upid)?.node ?? '';
-  // The exit text only counts warnings; what they say stands in the log.
+  // The exit status contains only the number of warnings. Their text is in the task log.
   const reasons = warned
     ? await api.call(taskLog, { node, upid, start: 0, limit: 0, texts: true }).then(warningsIn, () => [])
     : [];
@@ -59,7 +65,10 @@ async function tellTrouble(task: Pick<Task, 'upid' | 'type' | 'id'>, exit: AnyTe
   });
 }
 
-/** Runs a call; a failure becomes a message and `undefined`. A task id in the answer is followed. */
+/**
+ * Runs an API call and tracks the task if the call returns a UPID. On failure, shows an error toast and
+ * returns `undefined`.
+ */
 export async function run<T>(failureTitle: string, call: () => Promise<T>): Promise<T | undefined> {
   try {
     const result = await call();
@@ -71,14 +80,17 @@ export async function run<T>(failureTitle: string, call: () => Promise<T>): Prom
   }
 }
 
-/** Remembers a task started elsewhere (a dialog that shows its own errors); `path`: the page of the guest that it makes. */
+/**
+ * Tracks a task that was started without `run`, for example by a dialog that shows its own errors. `path` is
+ * the page of the guest that the task creates.
+ */
 export function follow(upid: unknown, path?: string): void {
   if (typeof upid === 'string' && upid.startsWith('UPID:')) mine.set(upid, path);
 }
 
 /**
- * Resolves when a task has ended well; with warnings it says so by a message. Throws a RyokanError with the exit text of a task
- * that failed.
+ * Waits for a task to succeed and shows a toast if it had warnings. Throws a `RyokanError` with the exit
+ * status if the task fails.
  */
 export async function taskDone(upid: string, signal?: AbortSignal): Promise<void> {
   const exit = await taskEnd(upid, signal);
@@ -88,7 +100,7 @@ export async function taskDone(upid: string, signal?: AbortSignal): Promise<void
   if (parts) await tellTrouble({ upid, type: parts.type, id: parts.id }, exit);
 }
 
-/** The exit text of a task (`OK`, `WARNINGS: 1` or what went wrong), as soon as it has ended. */
+/** Waits for a task to finish and returns its exit status: `OK`, `WARNINGS: 1` or an error message. */
 async function taskEnd(upid: string, signal?: AbortSignal): Promise<AnyText> {
   const node = parseUpid(upid)?.node ?? '';
   const stops: (() => void)[] = [];
@@ -99,9 +111,9 @@ async function taskEnd(upid: string, signal?: AbortSignal): Promise<AnyText> {
         resolve(textIn({ status: status.exitstatus, texts: status.texts }, 'status') ?? 'unknown');
     };
     stops.push(onTaskEnd((task) => task.upid === upid && resolve(textIn(task, 'status') ?? 'unknown')));
-    // Its end may fall into a gap of the event stream: ask when the stream comes back.
+    // The task may finish while the event stream is disconnected, so check again after each reconnect.
     stops.push(onStreamOpen(() => void ask().catch(() => undefined)));
-    // It may have ended before we listened: ask once, then wait for the event.
+    // The task may have finished before the listener was added, so check its status once.
     ask().catch(reject);
   });
   try {

@@ -1,7 +1,7 @@
 /**
- * The login of this browser. The ticket stands in a cookie that the server sets and no script can read; user name, CSRF
- * token and privileges stand in localStorage, so that every tab shares one login. Whether the cookie is good, or there at
- * all, shows with the first call: a 401 ends the session.
+ * Manages the browser's login session. The ticket is stored in an HttpOnly cookie that the server sets. The
+ * user name, CSRF token and privileges are stored in localStorage, so all tabs share one login. A missing or
+ * invalid cookie is detected on the first API call, where a 401 response ends the session.
  */
 
 import { createClient } from '@ryokan/api/client.ts';
@@ -14,15 +14,18 @@ export interface Session {
   /** `user@realm`. */
   readonly username: string;
   readonly csrf: string;
-  /** Privileges by area: `{vms: {'VM.Allocate': 1}, …}`; says what to offer, never what is allowed. */
+  /**
+   * Privileges by area, such as `{vms: {'VM.Allocate': 1}, …}`. They only control what the UI offers and do
+   * not enforce access.
+   */
   readonly cap: Readonly<Record<string, Readonly<Record<string, number>>>>;
-  /** Milliseconds since the epoch of the login or the last renewal. */
+  /** Time of the login or last renewal, in milliseconds since the epoch. */
   readonly renewed: number;
 }
 
 const storageKey = 'ryokan.session';
 const renewAfterMs = 15 * 60_000;
-/** Tickets live two hours on the server. */
+/** Tickets expire on the server after two hours. */
 const ticketLifeMs = 2 * 3600_000;
 
 let current: Session | undefined = load();
@@ -61,38 +64,47 @@ export function useSession(): Session | undefined {
 }
 
 /**
- * The client of all pages; a 401 ends the session, and the frame then shows the login. Refusals come late: one of the
- * session before does not end that of a new login.
+ * The API client used by all pages. A 401 response ends the session, and the app shell then shows the login
+ * page. Because 401 responses are delayed, one that belongs to a previous session is ignored.
  */
 export const api = createClient({
   csrf: () => current?.csrf,
   headers: () => ({ [confirmsHeader]: '1' }),
   onUnauthenticated: (csrf) => current && current.csrf === csrf && set(undefined),
 });
-/** For logins, renewals and logouts, which change the cookie; a wrong password is no end of a session. */
+/**
+ * API client for login, renewal and logout, which modify the cookie. A 401 response for a wrong password does
+ * not end the current session.
+ */
 export const loginClient = createClient({
   csrf: () => current?.csrf,
   headers: () => ({ [sessionHeader]: 'cookie' }),
 });
 
-/** The second factor that the server asks for after the password. */
+/** Second-factor challenge that the server returns after the password is accepted. */
 export interface Challenge {
   readonly username: string;
-  /** Goes back with the answer. */
+  /** Challenge ticket, which is sent back with the response. */
   readonly ticket: string;
   readonly totp?: true;
-  /** Numbers of the recovery keys that are left. */
+  /** Indexes of the unused recovery keys. */
   readonly recovery?: readonly number[];
-  /** For navigator.credentials.get, with its bytes as base64url. */
+  /** Options for `navigator.credentials.get`, with binary values encoded as base64url. */
   readonly webauthn?: { readonly publicKey: object };
 }
 
-/** Logs in, or gives back what is still asked for. Throws ApiError with status 401 for a wrong name or password. */
+/**
+ * Logs in, or returns a challenge if a second factor is required. Throws an `ApiError` with status 401 if the
+ * user name or password is wrong.
+ */
 export function login(username: string, realm: string, password: string): Promise<Challenge | undefined> {
   return acquire(`${username}@${realm}`, { password });
 }
 
-/** The second step: `totp:123456`, `recovery:<key>` or `webauthn:<JSON>`. Throws ApiError with status 401. */
+/**
+ * Submits the second factor as `totp:123456`, `recovery:<key>` or `webauthn:<JSON>`. Throws an `ApiError`
+ * with status 401 if it is rejected.
+ */
 export async function answerChallenge({ username, ticket }: Challenge, answer: string): Promise<void> {
   await acquire(username, { password: answer, 'tfa-challenge': ticket });
 }
@@ -107,7 +119,7 @@ async function acquire(
   return undefined;
 }
 
-/** Begins the session that a login has given. */
+/** Starts a session from a login response. */
 export function enter(answer: ResultOf<typeof accessLogin>): void {
   leftByChoice = false;
   set({
@@ -118,24 +130,27 @@ export function enter(answer: ResultOf<typeof accessLogin>): void {
   });
 }
 
-/** `PVE:!tfa!<question as JSON, percent-encoded>:…` */
+/** Parses a ticket of the form `PVE:!tfa!<percent-encoded JSON challenge>:…`. */
 function readChallenge(username: string, ticket: string): Challenge {
   const question = decodeURIComponent((ticket.split(':')[1] ?? '').slice('!tfa!'.length));
   return { ...(JSON.parse(question) as object), username, ticket };
 }
 
-/** Whether the last session was ended by the person and not by time: the login then asks for nothing and keeps no address. */
+/**
+ * Whether the last session ended with an explicit logout instead of expiring. After a logout, the login page
+ * does not return to the previous URL.
+ */
 let leftByChoice = false;
 
 export function endedByTime(): boolean {
   return !leftByChoice;
 }
 
-/** Ends the session, on the server too; a server that does not answer soon does not hold anybody up. */
+/** Ends the session locally and on the server. Stops waiting for the server after a short timeout. */
 export async function logout(): Promise<void> {
   leftByChoice = true;
   await loginClient
-    // A refusal comes after three seconds, and takes the cookie away too.
+    // The timeout allows for a rejection, which is delayed by three seconds and also clears the cookie.
     .call(sessionEnd, { id: 'current' }, { signal: AbortSignal.timeout(5000) })
     .catch(() => undefined);
   set(undefined);
@@ -148,15 +163,15 @@ async function renewIfDue(): Promise<void> {
   if (Date.now() - before.renewed < renewAfterMs) return;
   try {
     const answer = await loginClient.call(sessionRenew, { id: 'current' });
-    // Meanwhile another tab may have logged out, logged in, or renewed as well.
+    // Another tab may have logged out, logged in or renewed the session in the meantime.
     if (current === before) enter(answer);
   } catch (error) {
-    // Refused: the user is gone or disabled. Not reachable: try again at the next tick.
+    // A 401 means that the user was deleted or disabled. After any other error, retry on the next tick.
     if ((error as { status?: number }).status === 401 && current === before) set(undefined);
   }
 }
 
-/** Renews the ticket in time and follows logins and logouts of other tabs. Call once at start. */
+/** Renews the ticket before it expires and syncs logins and logouts from other tabs. Call once at startup. */
 export function keepSession(): void {
   setInterval(renewIfDue, 60_000);
   document.addEventListener('visibilitychange', () => {
@@ -171,12 +186,12 @@ export function keepSession(): void {
 
 type Area = 'vms' | 'storage' | 'nodes' | 'access' | 'dc' | 'mapping';
 
-/** Whether the login has a privilege anywhere in an area; root@pam has all. */
+/** Returns whether the user has the privilege on any object in the area. root@pam has all privileges. */
 export function may(area: Area, privilege: string): boolean {
   return current?.username === 'root@pam' || Boolean(current?.cap[area]?.[privilege]);
 }
 
-/** Whether the login has any privilege at all in an area. */
+/** Returns whether the user has at least one privilege in the area. */
 export function mayAnything(area: Area): boolean {
   return current?.username === 'root@pam' || Object.keys(current?.cap[area] ?? {}).length > 0;
 }

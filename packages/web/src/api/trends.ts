@@ -1,6 +1,6 @@
 /**
- * The last hour of guests for small charts. Cells ask one by one as they come into view; their questions go to the
- * server together, and again each minute while somebody looks.
+ * Loads the last hour of guest metrics for sparklines. Table cells subscribe as they scroll into view. Their
+ * requests are batched and repeated every minute while the page is visible.
  */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterTrends } from '@ryokan/api/methods/node/metrics.ts';
@@ -13,7 +13,7 @@ const gatherMs = 60;
 const refreshMs = 60_000;
 
 const trends = new Map<number, Trend>();
-/** Cells that show a guest, each with what redraws it. */
+/** Redraw callbacks of the visible cells, by VMID. */
 const shown = new Map<number, Set<() => void>>();
 const asked = new Set<number>();
 let gathering: ReturnType<typeof setTimeout> | undefined;
@@ -29,7 +29,7 @@ async function load(): Promise<void> {
   const vmids = [...asked].filter((vmid) => shown.has(vmid));
   asked.clear();
   if (vmids.length === 0) return;
-  // Without an answer the numbers stand alone.
+  // If the request fails, the cells show their numbers without a chart.
   const found = await api.call(clusterTrends, { vmids: vmids.join(',') }).catch(() => []);
   for (const trend of found) {
     trends.set(trend.vmid, trend);
@@ -52,7 +52,7 @@ function show(vmid: number, redraw: () => void): () => void {
     if (shown.size > 0) return;
     clearInterval(refreshing);
     refreshing = undefined;
-    // A user who returns later wants to see what has happened since.
+    // Clear the cache so that the user sees fresh data on returning.
     trends.clear();
   };
 }

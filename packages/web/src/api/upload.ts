@@ -1,4 +1,4 @@
-/** Uploading a file with progress. XMLHttpRequest, because fetch tells nothing while it sends. */
+/** Uploads a file and reports progress. Uses XMLHttpRequest because fetch does not report upload progress. */
 import { ApiError, apiError, fillPath } from '@ryokan/api/client.ts';
 import { storageUpload } from '@ryokan/api/methods/storage/storage.ts';
 import { session } from './session.ts';
@@ -15,7 +15,10 @@ export interface UploadRequest {
   readonly signal: AbortSignal;
 }
 
-/** Resolves with the UPID of the task that stores the file; rejects with ApiError, or AbortError when it was cancelled. */
+/**
+ * Resolves with the UPID of the task that stores the file. Rejects with an `ApiError`, or with an
+ * `AbortError` if the upload is canceled.
+ */
 export function upload(request: UploadRequest): Promise<string> {
   const { path } = fillPath(storageUpload.path, { node: request.node, storage: request.storage });
   const form = new FormData();
@@ -24,7 +27,7 @@ export function upload(request: UploadRequest): Promise<string> {
     form.append('checksum', request.checksum.trim().toLowerCase());
     form.append('checksum-algorithm', request.algorithm);
   }
-  // The file comes last: the server must know where it goes before it arrives.
+  // The file must be the last field, because the server needs the destination before it receives the data.
   form.append('filename', request.file, request.filename);
   return new Promise((resolve, reject) => {
     const http = new XMLHttpRequest();
@@ -51,12 +54,15 @@ function upidOf(body: string): string {
 }
 
 export interface SpeedSample {
-  /** Milliseconds. */
+  /** Timestamp in milliseconds. */
   readonly at: number;
   readonly sent: number;
 }
 
-/** Bytes a second over the last seconds, and seconds to go; undefined while too little is known. */
+/**
+ * Returns the recent speed in bytes per second and the remaining time in seconds, or undefined if there is
+ * not enough data yet.
+ */
 export function speedOf(
   samples: readonly SpeedSample[],
   total: number,

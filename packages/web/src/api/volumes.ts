@@ -1,4 +1,4 @@
-/** Storages of a node and what is in them. */
+/** Hooks for a node's storages and their volumes. */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { nodeStorageList, volumeList } from '@ryokan/api/methods/storage/storage.ts';
@@ -10,7 +10,7 @@ export type NodeStorage = ResultOf<typeof nodeStorageList>[number];
 export type Volume = ResultOf<typeof volumeList>[number];
 export type ContentType = 'images' | 'iso' | 'vztmpl' | 'backup' | 'snippets' | 'import' | 'rootdir';
 
-/** Storages of the node that may hold this content and can be reached now. */
+/** Returns the node's active storages that allow the given content type. */
 export function useStorages(
   node: string,
   content: ContentType,
@@ -23,7 +23,7 @@ export function useStorages(
   return { storages: data?.filter((one) => one.active !== 0) ?? [], loaded: data !== undefined };
 }
 
-/** Volumes of one content type on all storages of the node. */
+/** Returns the volumes of the given content type from all storages of the node. */
 export function useVolumes(
   node: string,
   content: ContentType,
@@ -37,7 +37,7 @@ export function useVolumes(
     })),
     combine: (results) => ({
       volumes: results.flatMap((one) => one.data ?? []),
-      // What there is already need not wait for a slow storage.
+      // Show the volumes that have already loaded without waiting for a slow storage.
       loaded: loaded && (results.every((one) => !one.isPending) || results.some((one) => one.data?.length)),
       refetch: () => {
         for (const one of results) void one.refetch();
@@ -46,7 +46,7 @@ export function useVolumes(
   });
 }
 
-/** `local:iso/debian.iso` without storage and folder. */
+/** Returns the file name of a volume ID, such as `debian.iso` for `local:iso/debian.iso`. */
 export function volumeName(volid: string): string {
   return volid.slice(Math.max(volid.lastIndexOf('/'), volid.indexOf(':')) + 1);
 }

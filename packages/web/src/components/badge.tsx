@@ -2,11 +2,11 @@ import type { ReactNode } from 'react';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'quiet';
 
-/** A state in a word, tinted, with a dot; `busy` lets the dot pulse. */
+/** A colored one-word status label with a dot. The dot pulses if `busy` is set. */
 export function Badge(props: {
   tone: Tone;
   busy?: boolean;
-  /** More about it, as the tooltip. */
+  /** Tooltip text. */
   title?: string | undefined;
   children: ReactNode;
 }) {

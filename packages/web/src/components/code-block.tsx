@@ -4,7 +4,7 @@ import { useT } from '../i18n/index.ts';
 
 const confirmMs = 2000;
 
-/** Text to copy into a terminal. */
+/** A block of text with a copy button, for commands to paste into a terminal. */
 export function CodeBlock({ title, text }: { title: string; text: string }) {
   const t = useT();
   const [copied, setCopied] = useState(false);

@@ -2,17 +2,20 @@ import type { ReactNode } from 'react';
 import { follow } from '../api/run.ts';
 import { FormDialog } from '../forms/form-dialog.tsx';
 
-/** Asks before something is interrupted or lost, and then does it; a refused call keeps the question open with the reason. */
+/**
+ * Asks for confirmation before running a disruptive or destructive action. If the action fails, the dialog
+ * stays open and shows the error.
+ */
 export function ConfirmDialog(props: {
   title: string;
   confirm: string;
-  /** False where nothing is interrupted or lost. */
+  /** Set to false if the action is neither disruptive nor destructive. */
   danger?: boolean;
   disabled?: boolean;
-  /** The call; the task that it starts is followed. */
+  /** The API call to make. If it starts a task, the task is tracked. */
   run: () => Promise<unknown>;
   onClose: () => void;
-  /** What happens. */
+  /** Description of the action's effect. */
   children: ReactNode;
 }) {
   return (

@@ -4,22 +4,25 @@ import { useT } from '../i18n/index.ts';
 
 export interface DialogProps {
   readonly title: string;
-  /** A line below the title. */
+  /** Description shown below the title. */
   readonly about?: string | undefined;
   /** `medium` for long texts, `large` for tables. */
   readonly size?: 'small' | 'medium' | 'large';
-  /** A warning sign beside the title. */
+  /** Shows a warning icon next to the title. */
   readonly danger?: boolean;
-  /** Selector of what gets the focus first. */
+  /** CSS selector of the element that receives the initial focus. */
   readonly focus?: string;
-  /** The main button first; without any there is one that closes. */
+  /** Footer buttons, primary button first. Defaults to a Close button. */
   readonly buttons?: ReactNode;
-  /** Undefined where only a button closes the dialog: its content is not shown again. */
+  /** Omit this for content that is shown only once, so that only a button can close the dialog. */
   readonly onClose?: () => void;
   readonly children: ReactNode;
 }
 
-/** Title, body and buttons of every dialog. Forms use `FormDialog`, questions `ConfirmDialog`. */
+/**
+ * Base dialog with a title, body and buttons. Use `FormDialog` for forms and `ConfirmDialog` for
+ * confirmations.
+ */
 export function Dialog(props: DialogProps) {
   const t = useT();
   const title = useId();

@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 
-/** Names and values, aligned; a value that is missing is left out. */
+/** An aligned list of names and values. Rows without a value are omitted. */
 export function Facts({
   rows,
 }: {
@@ -20,7 +20,7 @@ export function Facts({
   );
 }
 
-/** A titled part of a page. */
+/** A page section with a title. */
 export function Panel(props: {
   title: string;
   actions?: ReactNode;

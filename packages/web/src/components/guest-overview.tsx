@@ -11,7 +11,10 @@ import { DataTable } from './tables/data-table.tsx';
 import { useGuestActions } from './tables/resource-table.tsx';
 import { noTrend, TrendCell } from './tables/trend-cell.tsx';
 
-/** Guests that need attention first, then those that run, in the order of their numbers: an order that stands still. */
+/**
+ * Guests with an error or warning are listed first, followed by running guests. Each group is sorted by VMID
+ * to keep the order stable.
+ */
 function isTroubled(guest: Guest): boolean {
   return guest.error !== undefined || guest.warning !== undefined;
 }
@@ -25,13 +28,16 @@ export function guestsToShow(rows: readonly Resource[], most: number): Guest[] {
     .slice(0, most);
 }
 
-/** The first guests of a node or of the datacenter with what they use, and the way to all of them. */
+/**
+ * Lists the first few guests of a node or the datacenter with their resource usage, and links to the full
+ * list.
+ */
 export function GuestOverview(props: {
   rows: readonly Resource[];
   node?: string;
-  /** The page with all of them. */
+  /** Path of the page that lists all guests. */
   all: string;
-  /** How many are shown here. */
+  /** Maximum number of guests to show. */
   most: number;
 }) {
   const { rows, node, all, most } = props;

@@ -1,7 +1,7 @@
 import { type PlainKey, useT } from '../i18n/index.ts';
 import { Badge, type Tone } from './badge.tsx';
 
-/** The states of guests and nodes under high availability, as the API names them. */
+/** Labels and badge colors for the HA states of guests and nodes, keyed by their API names. */
 const states: Readonly<Record<string, readonly [PlainKey, Tone]>> = {
   queued: ['haState.queued', 'info'],
   request_start: ['haState.starting', 'info'],
@@ -25,7 +25,7 @@ const states: Readonly<Record<string, readonly [PlainKey, Tone]>> = {
   gone: ['state.offline', 'quiet'],
 };
 
-/** The state in the user's language; one that is not known here stays as it is. */
+/** Returns a function that translates an HA state. Unknown states are returned unchanged. */
 export function useHaStateText(): (state: string) => string {
   const t = useT();
   return (state) => {

@@ -1,4 +1,4 @@
-/** A roof over three floors: the inn that gives guests a room. */
+/** The Ryokan logo: a roof over the floors of an inn that houses guests. */
 export function Logo({ size = 24 }: { size?: number }) {
   return (
     <svg viewBox="0 0 32 32" width={size} height={size} aria-hidden className="ry-logo">

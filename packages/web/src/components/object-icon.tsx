@@ -1,6 +1,6 @@
 /**
- * Icons of objects with their state drawn in: shape and label carry the state, colour only adds to it.
- * Own drawings on a 16 px grid, because no icon set has a screen with a power state inside.
+ * Resource icons that include the state. The shape and label convey the state, and color only reinforces it.
+ * The icons are custom drawn on a 16 px grid, because no icon set has a screen with a power state inside it.
  */
 
 import { textIn } from '@ryokan/api/text.ts';
@@ -113,13 +113,13 @@ const kindWords: Readonly<Partial<Record<Resource['type'], PlainKey>>> = {
   storage: 'column.storage',
 };
 
-/** What kind of object a row is, in the language of the page. */
+/** Returns the translated name of the row's resource type. */
 export function kindWord(row: Resource, t: Translate): string {
   const key = kindWords[row.type];
   return key === undefined ? '' : t(key);
 }
 
-/** `bare`: leave out the label, where the state stands beside it as text. */
+/** Set `bare` to omit the label when the state is already shown as text next to the icon. */
 export function ObjectIcon({ row, bare }: { row: Resource; bare?: boolean }) {
   const t = useT();
   const state = condition(row);
@@ -142,7 +142,7 @@ export function ObjectIcon({ row, bare }: { row: Resource; bare?: boolean }) {
   );
 }
 
-/** The state as a badge; where the server has a warning, what it says is the tooltip. */
+/** Shows the resource's state as a badge. A warning from the server becomes the tooltip. */
 export function StateBadge({ row }: { row: Resource }) {
   const t = useT();
   const state = condition(row);
@@ -160,7 +160,7 @@ export function StateBadge({ row }: { row: Resource }) {
   );
 }
 
-/** The datacenter, which is no row of its own. */
+/** Icon for the datacenter, which has no resource row. */
 export function DatacenterIcon() {
   return (
     <svg

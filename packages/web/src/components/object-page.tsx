@@ -8,11 +8,11 @@ export interface PageTab {
   readonly title: string;
 }
 
-/** The page of one object: what it is, what can be done, and its tabs, each with a URL of its own. */
+/** Page layout for a single resource, with a title, actions and tabs. Each tab has its own URL. */
 export function ObjectPage(props: {
   icon: ReactNode;
   title: string;
-  /** Small facts beside the title: state, tags. */
+  /** Details shown next to the title, such as the state and tags. */
   facts?: ReactNode;
   actions?: ReactNode;
   basePath: string;
@@ -52,7 +52,7 @@ export function ObjectPage(props: {
   );
 }
 
-/** The tabs of a phone are wider than it: the open one is moved to the middle. */
+/** Scrolls the active tab to the center of the tab bar, which is wider than the screen on phones. */
 function useOpenTabInView(tab: string): RefObject<HTMLElement | null> {
   const bar = useRef<HTMLElement>(null);
   useEffect(() => {

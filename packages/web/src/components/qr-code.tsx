@@ -1,7 +1,7 @@
 import qrcode from 'qrcode-generator';
 import { useMemo } from 'react';
 
-/** As SVG: dark squares on white in every theme, as cameras need it. */
+/** Renders a QR code as SVG. It is black on white in every theme so that cameras can scan it. */
 export function QrCode({ text, label }: { text: string; label: string }) {
   const path = useMemo(() => {
     const code = qrcode(0, 'M');

@@ -1,6 +1,6 @@
 import { useT } from '../i18n/index.ts';
 
-/** Tags in neutral colour: colour is for state only. */
+/** Renders tags in a neutral color, because color is reserved for state. */
 export function Tags({ tags }: { tags: readonly string[] }) {
   const t = useT();
   if (tags.length === 0) return null;

@@ -2,8 +2,8 @@ import { useFormat } from '../util/use-format.ts';
 import { useNow } from '../util/use-now.ts';
 
 /**
- * A moment in seconds since the epoch: how long ago or ahead, with date and time at hand. Up to a minute ahead counts as
- * now: clocks of node and browser differ a little.
+ * Shows a timestamp (seconds since the epoch) as relative time, with the full date and time in a tooltip.
+ * Times up to a minute in the future are shown as now, to allow for clock skew between node and browser.
  */
 export function Time({ at }: { at: number }) {
   const format = useFormat();

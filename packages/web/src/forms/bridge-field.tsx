@@ -16,13 +16,16 @@ export function useBridges(node: string): {
   return { bridges: (data ?? []).map((one) => one.iface).sort(), loaded: data !== undefined, refetch };
 }
 
-/** A bridge of the node, or user networking where the guest can have it; without any bridge it offers to make one. */
+/**
+ * Selects one of the node's bridges, or user-mode networking if the guest supports it. Offers to create a
+ * bridge if the node has none.
+ */
 export function BridgeField(props: {
   id: string;
   node: string;
-  /** '' is user networking. */
+  /** Bridge name, or '' for user-mode networking. */
   value: string;
-  /** Containers have no user networking. */
+  /** Set for containers, which do not support user-mode networking. */
   bridgesOnly?: boolean;
   onChange: (bridge: string) => void;
   problem?: string | undefined;
@@ -41,7 +44,7 @@ export function BridgeField(props: {
         value={props.value}
         onChange={props.onChange}
         help={bridgesOnly ? none : props.value === '' ? t('hardware.userNetHelp') : undefined}
-        // What to do says more than that the field is empty.
+        // If there is no bridge, show that hint instead of the less helpful empty-field error.
         problem={props.problem && ((bridgesOnly ? none : undefined) ?? props.problem)}
         choices={[
           ...bridges.map((one) => ({ value: one, label: one })),

@@ -1,8 +1,8 @@
 import { CheckField, type Choice } from './fields.tsx';
 
-/** Any number of choices, all in view. */
+/** A group of checkboxes for selecting multiple values. */
 export function ChecksField(props: {
-  /** Of each box: with its value behind a hyphen. */
+  /** Prefix of the checkbox IDs, which have the form `<id>-<value>`. */
   id: string;
   title: string;
   choices: readonly Choice[];

@@ -5,14 +5,14 @@ import { useFormat } from '../util/use-format.ts';
 import { diskFormats, formatLabel } from './disk-formats.ts';
 import { SelectField } from './fields.tsx';
 
-/** Where copied disks go, and in which form; volumes of containers have one form only. */
+/** Fields for the target storage and format of copied disks. Container volumes have no choice of format. */
 export function CopyTargetFields(props: {
   type: GuestType;
   node: string;
   storage: string;
   format: string;
   onChange: (next: { storage: string; format: string }) => void;
-  /** What no choice of a storage means. */
+  /** Label of the option that is used when no storage is selected. */
   same: string;
 }) {
   const t = useT();

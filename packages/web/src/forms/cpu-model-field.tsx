@@ -3,7 +3,7 @@ import { useCall } from '../api/query.ts';
 import { useT } from '../i18n/index.ts';
 import { SelectField } from './fields.tsx';
 
-/** Models that fit most guests come first; the rest by name. */
+/** CPU models that suit most guests. They are listed first, followed by the rest in alphabetical order. */
 const preferred = ['x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4', 'x86-64-v2', 'host', 'max', 'kvm64', 'qemu64'];
 
 export function CpuModelField(props: {

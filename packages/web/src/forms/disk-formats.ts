@@ -1,10 +1,13 @@
 import type { Translate } from '../i18n/index.ts';
 
-/** Formats that disks of QEMU guests can have. */
+/** Supported formats for VM disks. */
 export const diskFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const;
 export type DiskFormat = (typeof diskFormats)[number];
 
-/** Formats for new disks: that of the storage, and those that people have a reason to choose. */
+/**
+ * Returns the format choices for a new disk: the storage's default and those supported formats that are
+ * useful for new disks.
+ */
 export function newDiskFormats(
   t: Translate,
   formats: { readonly default?: string; readonly supported?: readonly string[] } | undefined,

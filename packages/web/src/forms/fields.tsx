@@ -1,4 +1,7 @@
-/** Form fields with label, help and problem in one place, so that every form looks and reads the same. */
+/**
+ * Form fields with a shared layout for the label, help text and validation error, so that all forms are
+ * consistent.
+ */
 import {
   Checkbox,
   FormGroup,
@@ -18,7 +21,7 @@ interface Common {
   readonly id: string;
   readonly label: string;
   readonly help?: ReactNode;
-  /** What is wrong with the value. */
+  /** Validation error. */
   readonly problem?: string | undefined;
   readonly disabled?: boolean;
   readonly required?: boolean;
@@ -51,7 +54,7 @@ export function TextField(
     placeholder?: string;
     mono?: boolean;
     type?: 'text' | 'password';
-    /** Values that are offered while one types. */
+    /** Autocomplete suggestions. */
     suggestions?: readonly string[];
   },
 ) {
@@ -83,7 +86,7 @@ export function TextField(
   );
 }
 
-/** Text of several lines. */
+/** A multiline text field. */
 export function AreaField(
   props: Common & {
     value: string;
@@ -112,7 +115,10 @@ export function AreaField(
   );
 }
 
-/** A number kept as the text that was typed, so that a half-typed value is never lost; the schema judges it. */
+/**
+ * A number field. The value is stored as a string so that partial input is not lost, and the schema validates
+ * it.
+ */
 export function NumberField(
   given: Common & {
     value: string;
@@ -127,7 +133,8 @@ export function NumberField(
   const t = useT();
   const [left, setLeft] = useState(false);
   const { value, min, max } = given;
-  // A form says more when it knows more; otherwise a button that cannot be pressed would have no reason.
+  // Fall back to a range error if the form supplies no error of its own, so that the user can see why the
+  // submit button is disabled.
   const outside =
     !left || value.trim() === ''
       ? undefined
@@ -165,11 +172,11 @@ export interface Choice {
   readonly value: string;
   readonly label: string;
   readonly disabled?: boolean;
-  /** Choices of one group stand together, below its name. */
+  /** Name of the option group. Choices in the same group must be adjacent. */
   readonly group?: string;
 }
 
-/** Choices in their order, cut where another group begins. */
+/** Splits the choices into consecutive runs of the same group. */
 function groupsOf(choices: readonly Choice[]): readonly (readonly [Choice, ...Choice[]])[] {
   const groups: [Choice, ...Choice[]][] = [];
   for (const one of choices) {

@@ -1,11 +1,14 @@
-/** Names of files that come into a storage: their ending says what they are, and others are refused. */
+/**
+ * Validates the names of files added to a storage. The extension determines the file type, and unknown
+ * extensions are rejected.
+ */
 import { extensionHelp, type FileContent, tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
 import type { Translate } from '../i18n/index.ts';
 
 export const isFileName = (content: FileContent, name: string): boolean =>
   tryParseFileName(content, name) !== undefined;
 
-/** Help and problem of the field for the name. */
+/** Returns the help text and validation error for the file name field. */
 export function fileNameHelp(
   content: FileContent,
   name: string,

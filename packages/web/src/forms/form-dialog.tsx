@@ -8,32 +8,40 @@ import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { RunningTasks } from '../components/feedback/running-tasks.tsx';
 import { useT } from '../i18n/index.ts';
 
-/** The result of a call after which the dialog stays: its next step or a result is to be seen. */
+/**
+ * Return this from a submit handler to keep the dialog open, for example to show the next step or a result.
+ */
 export const stayOpen = Symbol('stay open');
 
 export interface FormDialogProps {
   readonly title: string;
   readonly submit: string;
   readonly ready: boolean;
-  /** For long texts. */
+  /** Uses a wider dialog, for long text. */
   readonly wide?: boolean;
-  /** True: something is lost or interrupted by it. */
+  /** Whether the action is destructive or disruptive. */
   readonly danger?: boolean;
-  /** Closes the dialog when it resolves, unless it resolves to `stayOpen`. */
+  /** Submit handler. The dialog closes when it resolves, unless it resolves to `stayOpen`. */
   readonly onSubmit: () => Promise<unknown>;
-  /** Further buttons, which work as the main one does. */
+  /** Secondary buttons, whose handlers behave like `onSubmit`. */
   readonly others?: readonly {
     readonly text: string;
     readonly disabled?: boolean;
     readonly run: () => Promise<unknown>;
   }[];
-  /** The task that a call waits for: its progress is shown, and it continues when the dialog is closed. */
+  /**
+   * UPID of the task that the submit handler is waiting for. The dialog shows its progress, and the task
+   * continues if the dialog is closed.
+   */
   readonly task?: string | undefined;
-  /** What is said above the reason of a failed call; '' leaves the reason alone. */
+  /** Title shown above the error message when the call fails. Use '' to show the message without a title. */
   readonly failed?: string;
-  /** The title of an error after which there is nothing left to submit; undefined for all others. */
+  /**
+   * Returns a title for errors after which the form cannot be submitted again, and undefined for all other
+   * errors.
+   */
   readonly endedBy?: (error: unknown) => string | undefined;
-  /** Stands above the form, such as a choice between several dialogs. */
+  /** Content shown above the form, such as a switch between related dialogs. */
   readonly header?: ReactNode;
   readonly onClose: () => void;
   readonly children: ReactNode;
@@ -41,12 +49,12 @@ export interface FormDialogProps {
 
 const fields = ':is(input:not([hidden]), select, textarea):not(:disabled)';
 
-/** The dialog of every form: a refused call leaves everything as it was typed. */
+/** Base dialog for all forms. If the call fails, the dialog stays open and keeps the user's input. */
 export function FormDialog(props: FormDialogProps) {
   const t = useT();
   const id = useId();
   const [form, cancel] = [`${id}form`, `${id}cancel`];
-  /** The text of the button whose call runs. */
+  /** Label of the button whose call is in progress. */
   const [busy, setBusy] = useState<string>();
   const [error, setError] = useState<unknown>();
   const { task, others = [] } = props;
@@ -67,7 +75,7 @@ export function FormDialog(props: FormDialogProps) {
     if (ready) void call(props.submit, props.onSubmit);
   };
   const close = () => {
-    // A message says how the task ends.
+    // Track the task so that a toast reports its result.
     if (busy !== undefined) follow(task);
     props.onClose();
   };
@@ -77,7 +85,7 @@ export function FormDialog(props: FormDialogProps) {
       size={props.wide ? 'medium' : 'small'}
       danger={props.danger ?? false}
       onClose={close}
-      // The form's first field, or the button that changes nothing.
+      // Focus the first field, or the Cancel button if there are no fields.
       focus={`[id="${form}"] ${fields}, [id="${cancel}"]`}
       buttons={
         <>
@@ -119,7 +127,7 @@ export function FormDialog(props: FormDialogProps) {
         </div>
         {props.children}
         <RunningTasks tasks={running} />
-        {/* Enter in a field submits. */}
+        {/* Lets the Enter key submit the form. */}
         <input type="submit" hidden />
       </Form>
     </Dialog>
@@ -131,7 +139,7 @@ function Failure({ error, title }: { error: unknown; title: string | undefined }
   return title === '' ? <ErrorNotice error={error} /> : <ErrorNotice title={title} error={error} />;
 }
 
-/** A refused form: what was wrong with its values, or why the call failed. */
+/** Shows why a form submission failed: invalid values or another error. */
 export function FormError({ error }: { error: unknown }) {
   const t = useT();
   const refused = error instanceof ApiError && Object.keys(error.errors).length > 0;

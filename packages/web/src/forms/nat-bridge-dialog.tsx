@@ -6,7 +6,10 @@ import { useT } from '../i18n/index.ts';
 import { TextField } from './fields.tsx';
 import { FormDialog } from './form-dialog.tsx';
 
-/** Makes the isolated NAT bridge; says beforehand what it is and what it leaves alone. */
+/**
+ * Dialog that creates the isolated NAT bridge. It first explains what the bridge does and what remains
+ * unchanged.
+ */
 export function NatBridgeDialog(props: {
   node: string;
   onClose: () => void;

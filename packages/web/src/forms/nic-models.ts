@@ -1,6 +1,4 @@
-/**
- * Network devices to choose from, the fastest first. The API knows more, for guests that came from elsewhere.
- */
+/** NIC models offered in the UI, fastest first. The API accepts more models for imported guests. */
 export const nicModels = [
   { value: 'virtio', label: 'VirtIO' },
   { value: 'e1000e', label: 'Intel E1000E' },

@@ -16,7 +16,7 @@ export const noPassword: NewPassword = { password: '', again: '' };
 export const isPassword = ({ password, again }: NewPassword): boolean =>
   problemOf(password) === undefined && password === again;
 
-/** A new password, typed twice; what is wrong with it is said while it is typed. */
+/** Fields for a new password and its confirmation, validated as the user types. */
 export function PasswordFields(props: { value: NewPassword; onChange: (value: NewPassword) => void }) {
   const t = useT();
   const { value, onChange } = props;

@@ -1,4 +1,4 @@
-/** What forms find wrong themselves, beyond the API's schema. */
+/** Validation errors that forms report in addition to those from the API schema. */
 import { missingProperty as missing } from '@ryokan/api/schema/property-string.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
@@ -22,7 +22,7 @@ export const formProblems = {
     msg('form.tooMuchMemory')`The maximum on this node is ${mebibytes} MiB.`,
 } as const;
 
-/** What is wrong with the size of a new disk in GiB. */
+/** Validates the size of a new disk in GiB. Returns the error, or undefined if the size is valid. */
 export function sizeProblem(size: string): Text | undefined {
   if (size === '') return missing;
   if (!/^-?\d+(\.\d+)?$/.test(size))

@@ -8,12 +8,12 @@ import { TextField } from './fields.tsx';
 
 export const isSchedule = (text: string): boolean => calendarEventProblem(text.trim()) === undefined;
 
-/** When a job runs, as a calendar event; says when that would be next. */
+/** Input for a job schedule in calendar event syntax, with a preview of the next runs. */
 export function ScheduleField(props: {
   id: string;
   value: string;
   onChange: (value: string) => void;
-  /** Offered while one types. */
+  /** Autocomplete suggestions. */
   suggestions: readonly string[];
 }) {
   const t = useT();
@@ -29,7 +29,7 @@ export function ScheduleField(props: {
   );
 }
 
-/** The node's answer, as schedules go by its clock and time zone. */
+/** Shows the next run times. The node computes them, because schedules use its clock and time zone. */
 function NextRuns({ schedule }: { schedule: string }) {
   const t = useT();
   const format = useFormat();

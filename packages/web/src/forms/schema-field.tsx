@@ -1,28 +1,28 @@
 /**
- * Form fields made from the API's own schema: kind of input, choices, limits and defaults come from there, the words from
- * the dictionary. A value that equals the schema's default is left out of the configuration.
+ * Form fields generated from the API schema, which supplies the input type, choices, limits and defaults.
+ * Labels come from the translations. A value that equals the schema default is omitted from the config.
  */
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { type PlainKey, useT } from '../i18n/index.ts';
 import { CheckField, NumberField, SelectField, TextField } from './fields.tsx';
 
-/** How a field is called in the page's language. */
+/** Labels and display options for a field. */
 export interface FieldTexts {
   readonly label: PlainKey;
   readonly help?: PlainKey;
-  /** Not translated: GiB, MB/s. */
+  /** Unit, such as GiB or MB/s. Not translated. */
   readonly unit?: string;
-  /** Stands in a field that is empty. */
+  /** Text shown while the field is empty. */
   readonly empty?: PlainKey;
-  /** An example, not translated. */
+  /** Example value. Not translated. */
   readonly placeholder?: string;
-  /** Words for choices that do not speak for themselves. */
+  /** Translation keys for choices whose values are not self-explanatory. */
   readonly choices?: Readonly<Record<string, PlainKey>>;
-  /** Proper names of choices, not translated. */
+  /** Product names for choices. Not translated. */
   readonly names?: Readonly<Record<string, string>>;
-  /** Makes a switch of a choice: this word is on, and off leaves it out. */
+  /** Renders an enum as a checkbox. Checking it sets this value, and unchecking it omits the field. */
   readonly on?: string;
-  /** What a switch shows while nothing is set, where the schema names no default. */
+  /** Shows the checkbox as checked while the value is unset. For fields whose schema has no default. */
   readonly preset?: true;
   readonly mono?: true;
 }
@@ -37,7 +37,7 @@ interface Props {
   readonly value: FieldValue;
   readonly onChange: (value: FieldValue) => void;
   readonly disabled?: boolean;
-  /** True: there is no way to leave it out. */
+  /** Whether the field must have a value. */
   readonly required?: boolean;
 }
 
@@ -133,11 +133,14 @@ function TextInput(props: Props) {
   );
 }
 
-/** Several fields of one property string, those that its schema has: switches together, then the others in a grid. */
+/**
+ * Renders several fields of a property string, skipping those that are not in its schema. Checkboxes are
+ * grouped below a grid of the other fields.
+ */
 export function SchemaFields(props: {
   readonly fields: TObject;
   readonly words: Readonly<Record<string, FieldTexts>>;
-  /** Which fields, in this order. */
+  /** Names of the fields to render, in order. */
   readonly names: readonly string[];
   readonly values: FieldValues;
   readonly onChange: (values: FieldValues) => void;

@@ -3,10 +3,13 @@ import { useRef } from 'react';
 import { useT } from '../i18n/index.ts';
 import { AreaField } from './fields.tsx';
 
-/** Files with keys are short; anything larger was chosen by mistake. */
+/** Key files are small, so a larger file must have been selected by mistake. */
 const longestFile = 64 * 1024;
 
-/** Public SSH keys, one a line: typed, pasted, or out of files such as id_ed25519.pub. */
+/**
+ * Input for SSH public keys, one per line. Keys can be typed, pasted or loaded from files such as
+ * id_ed25519.pub.
+ */
 export function SshKeysField(props: {
   id: string;
   value: string;
@@ -44,7 +47,7 @@ export function SshKeysField(props: {
         data-testid="ssh-keys-file"
         onChange={(event) => {
           void add([...(event.target.files ?? [])]);
-          // The same file can be chosen again.
+          // Reset the input so that the same file can be selected again.
           event.target.value = '';
         }}
       />

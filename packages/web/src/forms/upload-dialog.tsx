@@ -13,26 +13,28 @@ import { fileNameHelp, isFileName } from './file-name.ts';
 
 export interface UploadDialogProps {
   readonly node: string;
-  /** Storages that take this content; the first is chosen. */
+  /** Storages that accept this content type. The first is preselected. */
   readonly storages: readonly string[];
   readonly content: 'iso' | 'vztmpl' | 'import';
   readonly onClose: () => void;
-  /** Stands above the form, such as a choice between several dialogs. */
+  /** Content shown above the form, such as a switch between related dialogs. */
   readonly header?: ReactNode;
-  /** Called with the volume id once the file is stored. */
+  /** Called with the volume ID once the file is stored. */
   readonly onDone?: (volid: string) => void;
 }
 
 const accepted = {
   iso: '.iso,.img',
-  // Browsers look at the last ending only.
+  // Browsers match only the last file extension.
   vztmpl: '.gz,.xz,.zst,.bz2,.tar',
   import: '.ova,.ovf,.qcow2,.raw,.img,.vmdk,.vdi,.vhd,.vhdx',
 } as const;
 
 type Phase = 'choose' | 'sending' | 'storing';
 
-/** Upload with progress, speed and a checksum if there is one; a file can be dropped anywhere on the dialog. */
+/**
+ * Upload dialog with progress, speed and an optional checksum. A file can be dropped anywhere on the dialog.
+ */
 export function UploadDialog(props: UploadDialogProps) {
   const { node, storages, content, header, onClose, onDone } = props;
   const t = useT();

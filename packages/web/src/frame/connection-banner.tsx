@@ -2,7 +2,10 @@ import { useConnection } from '../api/live.ts';
 import { Alert } from '../components/feedback/alert.tsx';
 import { useT } from '../i18n/index.ts';
 
-/** Says that what is on the page may be old. Lies over the page, so that nothing jumps. */
+/**
+ * Warns that the page may be out of date while the connection is lost. It overlays the page to avoid a layout
+ * shift.
+ */
 export function ConnectionBanner() {
   const t = useT();
   const connection = useConnection();

@@ -5,7 +5,7 @@ import { useMatch, useNavigate } from 'react-router';
 import { may } from '../api/session.ts';
 import { type PlainKey, useT } from '../i18n/index.ts';
 
-/** Ways to a new guest, the common ones first: page and what it is called. */
+/** Pages for creating a guest, most common first. */
 export const creations: readonly {
   readonly path: string;
   readonly title: PlainKey;
@@ -16,7 +16,7 @@ export const creations: readonly {
   { path: '/create/import', title: 'import.palette', about: 'create.importAbout' },
 ];
 
-/** What can be created, for those who may; on the page of a node it is created there. */
+/** The Create menu, shown to users who can allocate guests. On a node's page, that node is preselected. */
 export function CreateMenu() {
   const t = useT();
   const navigate = useNavigate();

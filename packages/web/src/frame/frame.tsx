@@ -22,7 +22,9 @@ const Palette = lazy(() => import('./palette.tsx'));
 const TaskViewer = lazy(() => import('./task-viewer.tsx'));
 const GuestDialogs = lazyPage('guests', () => import('../pages/guest/actions/guest-dialogs.tsx'));
 
-/** Everything inside is for people who are logged in; others go to the login and come back. */
+/**
+ * The app shell for logged-in users. Other users are redirected to the login page and return here afterward.
+ */
 export function Frame() {
   const session = useSession();
   const location = useLocation();
@@ -47,7 +49,7 @@ function Workspace() {
   const [palette, setPalette] = useState(false);
   const task = useTaskLink();
   const main = useRef<HTMLElement>(null);
-  // What one person was shown is not for the next one at this browser.
+  // Clear the cache so that the next user of this browser cannot see the previous user's data.
   useEffect(() => () => queryClient.clear(), []);
   useEffect(startLive, []);
   useEffect(announceTaskEnds, []);
@@ -105,15 +107,15 @@ function Workspace() {
   );
 }
 
-/** Tells screen readers which page came up; a page within the page loads without the browser's own announcement. */
+/** Announces the page title to screen readers, because browsers do not announce client-side navigation. */
 function PageAnnouncer() {
   const { pathname } = useLocation();
   const t = useT();
   const [title, setTitle] = useState('');
-  // biome-ignore lint/correctness/useExhaustiveDependencies: a new address or another language is what brings a new title
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the title changes with the path or the language
   useEffect(() => {
     setTitle('');
-    // The page sets its title when it has come up.
+    // Give the page time to render and set its title.
     const timer = setTimeout(() => setTitle(document.title), 400);
     return () => clearTimeout(timer);
   }, [pathname, t]);
@@ -124,7 +126,7 @@ function PageAnnouncer() {
   );
 }
 
-/** Drag (or arrow keys) to change the width of the tree. */
+/** Handle for resizing the tree by dragging or with the arrow keys. */
 function Splitter({ width }: { width: number }) {
   const t = useT();
   const set = (next: number) => setPreferences({ treeWidth: Math.min(520, Math.max(180, Math.round(next))) });

@@ -31,7 +31,7 @@ describe('findEntries', () => {
   });
   it('answers fast with 10,000 entries and returns at most 50', () => {
     const many = Array.from({ length: 10_000 }, (_, i) => entry(`${i} vm-${i}`));
-    // The best of some tries: a busy machine says nothing about the search.
+    // Use the fastest of several runs so that a busy machine does not fail the test.
     const times = Array.from({ length: 5 }, () => {
       const start = performance.now();
       expect(findEntries(many, 'vm')).toHaveLength(50);

@@ -1,19 +1,19 @@
-/** What the command palette offers for a text: pure, so that its order is tested. */
+/** Search and ranking for the command palette. The module is pure so that the ordering can be unit tested. */
 export interface PaletteEntry {
   readonly key: string;
   readonly kind: 'object' | 'page' | 'action';
   readonly title: string;
-  /** More words to find it by: tags, node, status. */
+  /** Additional search keywords, such as tags, node and status. */
   readonly words: string;
-  /** A higher rank wins between equal matches. */
+  /** Tiebreaker between equal matches. The higher rank wins. */
   readonly rank?: number;
 }
 
 const limit = 50;
 
 /**
- * Every word of the text must be found. A hit at the start of the title counts most, then at the start of a word, then
- * anywhere in the title, then in the other words.
+ * Returns the entries that match every word of `text`, best first. A match at the start of the title scores
+ * highest, followed by a match at the start of a word, anywhere in the title, and in the keywords.
  */
 export function findEntries<E extends PaletteEntry>(entries: readonly E[], text: string): E[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);

@@ -22,7 +22,7 @@ interface Entry extends PaletteEntry {
   readonly run: () => void;
 }
 
-/** Search over objects, pages and actions (Ctrl+K): a combobox over one list. */
+/** The command palette (Ctrl+K), a combobox that searches resources, pages and actions. */
 export default function Palette({ onClose, onGo }: { onClose: () => void; onGo: (path: string) => void }) {
   const t = useT();
   const { rows } = useResources();
@@ -100,7 +100,7 @@ export default function Palette({ onClose, onGo }: { onClose: () => void; onGo: 
           className="ry-palette-list"
         >
           {found.map((entry) => (
-            // Keys are handled by the input, which keeps the focus.
+            // The input keeps the focus and handles all keyboard events.
             // biome-ignore lint/a11y/useKeyWithClickEvents: see above
             <li
               key={entry.key}
@@ -144,12 +144,12 @@ function objectEntries(t: Translate, rows: readonly Resource[], onGo: (path: str
     }));
 }
 
-/** Guests for which actions are offered; more than a screen of them nobody reads. */
+/** Maximum number of guests to offer actions for. More would not fit on the screen. */
 const mostGuests = 30;
 
 /**
- * Power actions of the guest whose page is open, and of any other guest as soon as its action is typed: `stop web-1`.
- * What asks first still does so.
+ * Returns the power actions for the currently open guest. Also includes other guests once the user types an
+ * action name, as in `stop web-1`. Actions that require confirmation still ask for it.
  */
 function guestEntries(
   t: Translate,
@@ -176,7 +176,7 @@ function guestEntries(
   const [verb = '', ...rest] = text.toLowerCase().trim().split(/\s+/);
   const named = Object.values(powerLabels).some((label) => t(label).toLowerCase().startsWith(verb));
   if (verb.length < 2 || !named) return here;
-  // Labels such as "Shut down" have two words: what is left of the text names the guest.
+  // Labels such as "Shut down" have two words. Drop the label words and match the rest against guests.
   const words = rest.filter(
     (word) => !Object.values(powerLabels).some((label) => t(label).toLowerCase().includes(word)),
   );
@@ -189,7 +189,7 @@ function guestEntries(
   return [...here, ...others.flatMap((guest) => entriesOf(guest, 5))];
 }
 
-/** Pages of the object that is open come first, then those of the datacenter. */
+/** Returns the pages of the currently open resource, followed by the datacenter pages. */
 function pageEntries(
   t: Translate,
   rows: readonly Resource[],

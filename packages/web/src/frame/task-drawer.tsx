@@ -14,7 +14,10 @@ import { useTaskLink } from './task-link.ts';
 
 const nowSeconds = () => Math.floor(Date.now() / 1000);
 
-/** Running and recent tasks at the foot of every page, and failures that no task tells of; one line when closed. */
+/**
+ * Drawer at the bottom of every page that lists running and recent tasks, plus failures without a task.
+ * Collapses to a single line.
+ */
 export function TaskDrawer() {
   const t = useT();
   const tasks = useTasks();

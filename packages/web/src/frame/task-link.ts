@@ -1,7 +1,7 @@
 import { useCallback } from 'react';
 import { useSearchParams } from 'react-router';
 
-/** The open task stands in the URL (`?task=UPID`), so that its log can be sent to a colleague. */
+/** Stores the open task in the URL (`?task=UPID`), so that users can share a link to its log. */
 export function useTaskLink(): { upid: string | undefined; open: (upid: string) => void; close: () => void } {
   const [search, setSearch] = useSearchParams();
   const change = useCallback(

@@ -19,7 +19,7 @@ import { describeTask, type LogLine } from '../util/task-text.ts';
 import { useFormat } from '../util/use-format.ts';
 import { useNow } from '../util/use-now.ts';
 
-/** One task: its state, its log as it grows, and a way to stop it. */
+/** Dialog that shows a task's status and live log, with a button to stop the task. */
 export default function TaskViewer({ upid, onClose }: { upid: string; onClose: () => void }) {
   const t = useT();
   const format = useFormat();
@@ -29,7 +29,7 @@ export default function TaskViewer({ upid, onClose }: { upid: string; onClose: (
   const listed = useTasks().find((task) => task.upid === upid);
   const ended = listed?.endtime !== undefined;
   const status = useCall(taskStatus, { node, upid }, { enabled: parts !== undefined });
-  // The list says when the task ends; its exit text then comes from the status.
+  // Refetch the status to get the exit status once the task list reports that the task has finished.
   const { refetch } = status;
   useEffect(() => {
     if (ended) void refetch();
@@ -99,7 +99,10 @@ export default function TaskViewer({ upid, onClose }: { upid: string; onClose: (
 
 type NumberedLine = LogLine & { readonly n: number };
 
-/** Lines by number, so that the first answer and the live ones may overlap. */
+/**
+ * Loads the task log and follows new lines. Lines are keyed by number, so the initial response and live
+ * events may overlap.
+ */
 function useLog(node: string, upid: string, follow: boolean) {
   const [lines, setLines] = useState<ReadonlyMap<number, string>>(new Map());
   const [error, setError] = useState<unknown>();
@@ -148,7 +151,7 @@ function TaskLog({ node, upid, follow }: { node: string; upid: string; follow: b
   );
   const box = useRef<HTMLPreElement>(null);
   const atEnd = useRef(true);
-  // biome-ignore lint/correctness/useExhaustiveDependencies: new text scrolls, as long as the reader is at its end
+  // biome-ignore lint/correctness/useExhaustiveDependencies: new text must trigger scrolling while the view is at the bottom
   useEffect(() => {
     if (box.current && atEnd.current) box.current.scrollTop = box.current.scrollHeight;
   }, [text]);

@@ -56,7 +56,7 @@ describe('treeRows', () => {
   });
   it('stays fast with 10,000 guests', () => {
     const many = [node('a'), ...Array.from({ length: 10_000 }, (_, i) => vm(20_000 - i, 'a', `vm-${i}`))];
-    // The fastest of a few: others may be using the machine.
+    // Use the fastest of several runs so that a busy machine does not fail the test.
     const times = Array.from({ length: 5 }, () => {
       const start = performance.now();
       expect(treeRows(many, options())).toHaveLength(10_002);

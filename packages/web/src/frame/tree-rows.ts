@@ -1,33 +1,39 @@
-/** The resource tree as a flat list of visible rows: what a virtualised list and an ARIA tree both want. */
+/**
+ * Flattens the resource tree into a list of visible rows, which both the virtualized list and the ARIA tree
+ * need.
+ */
 import { isGuest, labelOf, pathOf, type Resource, tagsOf } from '../api/rows.ts';
 
 export interface TreeRow {
   readonly key: string;
   readonly path: string;
   readonly label: string;
-  /** 1 for the datacenter. */
+  /** Depth in the tree. The datacenter is level 1. */
   readonly level: number;
   readonly resource?: Resource;
   readonly expandable: boolean;
   readonly expanded: boolean;
-  /** Number of siblings and place among them, from 1. */
+  /** Number of siblings, including this row, and the row's 1-based position among them. */
   readonly setSize: number;
   readonly position: number;
-  /** Key of the row above in the hierarchy; '' for the datacenter. */
+  /** Key of the parent row, or '' for the datacenter. */
   readonly parent: string;
 }
 
 export interface TreeOptions {
   readonly rootLabel: string;
   readonly collapsed: ReadonlySet<string>;
-  /** Shows only guests, storages and nodes that contain this text, with what stands above them. */
+  /** Shows only the guests, storages and nodes that match this text, along with their ancestors. */
   readonly filter: string;
 }
 
 export const rootKey = 'datacenter';
 const kindOrder: Readonly<Record<string, number>> = { qemu: 0, lxc: 0, storage: 1 };
 
-/** Nodes by name; below each its guests by VMID, then its storages by name. */
+/**
+ * Returns the visible rows. Nodes are sorted by name, each followed by its guests sorted by VMID and its
+ * storages sorted by name.
+ */
 export function treeRows(resources: readonly Resource[], options: TreeOptions): TreeRow[] {
   const filter = options.filter.trim().toLowerCase();
   const children = childrenByNode(resources);
@@ -40,7 +46,7 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
       return { node, below: matches ? below : below.filter((row) => matchesFilter(row, filter)), matches };
     })
     .filter(({ below, matches }) => matches || below.length > 0);
-  // While filtering, everything found is open to the eye.
+  // Expand everything while filtering so that all matches are visible.
   const isOpen = (key: string) => filter !== '' || !options.collapsed.has(key);
   rows.push({
     key: rootKey,
@@ -120,12 +126,15 @@ export function matchesFilter(row: Resource, filter: string): boolean {
   );
 }
 
-/** Where typing a letter goes: the next row after `from` whose label (or name) starts with `text`, around the end. */
+/**
+ * Returns the index of the next row whose label or name starts with `text`, searching from `from` and
+ * wrapping around.
+ */
 export function typeahead(rows: readonly TreeRow[], from: number, text: string): number {
   const wanted = text.toLowerCase();
   const starts = (row: TreeRow) =>
     row.label.toLowerCase().startsWith(wanted) || (row.resource?.name ?? '').toLowerCase().startsWith(wanted);
-  // A growing text may still mean the row it stands on; a first letter means the next one.
+  // A longer prefix may still match the current row. A single letter always advances to the next match.
   const first = text.length > 1 ? from : from + 1;
   for (let step = 0; step < rows.length; step++) {
     const index = (first + step) % rows.length;

@@ -13,10 +13,10 @@ import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { type TreeRow, treeRows, typeahead } from './tree-rows.ts';
 
 const rowHeight = 28;
-/** Pause after which typed letters start a new search in the tree. */
+/** Idle time after which typing starts a new typeahead search. */
 const typeaheadMs = 800;
 
-/** The resource tree: virtualised, one tab stop, moved through by arrow keys and by typing. */
+/** The virtualized resource tree. It is a single tab stop and supports arrow keys and typeahead. */
 export function ResourceTree({ onChosen }: { onChosen?: () => void }) {
   const t = useT();
   const { rows: resources, loaded } = useResources();
@@ -63,7 +63,7 @@ function toggle(row: TreeRow, collapsed: readonly string[]): void {
   });
 }
 
-/** The row of the page that is open: the longest path that it starts with. */
+/** Returns the index of the row whose path is a prefix of the current page's path. */
 function currentIndex(rows: readonly TreeRow[], pathname: string): number {
   return rows.findIndex((row) => pathname === row.path || pathname.startsWith(`${row.path}/`));
 }
@@ -91,14 +91,15 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
   });
 
   const selectedKey = rows[selected]?.key;
-  // The tree follows the page (a link, the palette), but leaves the scroll position alone while its rows change.
-  // biome-ignore lint/correctness/useExhaustiveDependencies: only a change of the selected object scrolls
+  // Scroll to the selected row after navigation by a link or the palette, but not when the rows merely
+  // change.
+  // biome-ignore lint/correctness/useExhaustiveDependencies: scroll only when the selected resource changes
   useEffect(() => {
     setActiveKey(selectedKey);
     if (selected >= 0) virtual.scrollToIndex(selected, { align: 'auto' });
   }, [selectedKey]);
 
-  // The time until a busy browser has shown the row is no pause of the person who types.
+  // Restart the typeahead timer after rendering, so that a slow render does not count as a pause in typing.
   useEffect(() => {
     if (activeKey !== undefined) typed.current.at = performance.now();
   }, [activeKey]);
@@ -155,7 +156,7 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
       aria-activedescendant={rows[active] ? `tree-${rows[active].key}` : undefined}
       onKeyDown={onKeyDown}
       onContextMenu={(event) => {
-        // By the keyboard it is about the active row, by the pointer about the one below it.
+        // Use the row under the pointer, or the active row if the menu was opened with the keyboard.
         const at = (event.target as Element).closest<HTMLElement>('[role=treeitem]');
         const key = at?.id.slice('tree-'.length) ?? rows[active]?.key;
         const row = rows.find((one) => one.key === key)?.resource;
@@ -210,7 +211,10 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
   );
 }
 
-/** Going from guest to guest keeps the tab; between kinds it starts at the first one. */
+/**
+ * Returns the row's path. Keeps the current tab when moving between resources of the same type, and otherwise
+ * opens the first tab.
+ */
 export function pathFor(row: Pick<TreeRow, 'path'>, pathname: string): string {
   const [, fromKind, ...fromRest] = pathname.split('/');
   const [, kind] = row.path.split('/');
@@ -221,7 +225,7 @@ export function pathFor(row: Pick<TreeRow, 'path'>, pathname: string): string {
 function Twisty({ row, onToggle }: { row: TreeRow; onToggle: () => void }) {
   if (!row.expandable) return <span className="ry-twisty" />;
   return (
-    // The tree's keys do the same; for a screen reader the row itself has the expanded state.
+    // Hidden from screen readers, because the arrow keys do the same and the row itself has `aria-expanded`.
     <span
       className={row.expanded ? 'ry-twisty ry-open' : 'ry-twisty'}
       aria-hidden

@@ -10,7 +10,7 @@ async function wholeOf(language: 'en' | 'ja'): Promise<Readonly<Record<string, s
   return Object.assign({}, ...(await Promise.all(allParts.map((part) => loadPart(language, part)))));
 }
 
-/** Without the plural ending: English has two forms, Japanese one. */
+/** Strips the plural suffix, because English has two plural forms and Japanese has one. */
 const base = (key: string) => key.replace(/_(one|other)$/, '');
 const bases = (dictionary: Readonly<Record<string, string>>) =>
   [...new Set(Object.keys(dictionary).map(base))].sort();
@@ -18,14 +18,17 @@ const placeholders = (text: string) => [...text.matchAll(/\{\{(\w+)\}\}/g)].map(
 
 const root = join(import.meta.dirname, '..');
 
-/** Text of each source file by its path below src. */
+/** Source file contents, keyed by path relative to src. */
 const sources = new Map(
   readdirSync(root, { recursive: true, encoding: 'utf8' })
     .filter((name) => /\.tsx?$/.test(name) && !name.startsWith('i18n/') && !name.includes('.test.'))
     .map((name) => [name, readFileSync(join(root, name), 'utf8')]),
 );
 
-/** Files that the page may run without having loaded a part: what no `lazyPage` of that part stands before. */
+/**
+ * Returns the source files that are reachable from main.tsx without passing through a `lazyPage` call that
+ * loads `part`.
+ */
 function reachedWithout(part: Part): string[] {
   const seen = new Set<string>();
   const todo = ['main.tsx'];

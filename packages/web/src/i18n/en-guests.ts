@@ -1,4 +1,4 @@
-/** What the pages of a guest and the wizard need besides; loaded with them. */
+/** English strings for the guest pages and wizards, loaded together with those pages. */
 import { agent } from './en/agent.ts';
 import { backups } from './en/backups.ts';
 import { cloudinit } from './en/cloudinit.ts';

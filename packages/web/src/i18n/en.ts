@@ -1,4 +1,4 @@
-/** What the frame and most pages need; loaded at start. */
+/** English strings for the app shell and most pages, loaded at startup. */
 import { access } from './en/access.ts';
 import { common } from './en/common.ts';
 import { frame } from './en/frame.ts';

@@ -1,4 +1,7 @@
-/** Translation with keys and placeholders checked by the compiler. A dictionary is loaded when its language is used. */
+/**
+ * Provides translations whose keys and placeholders are checked by the compiler. Each language's dictionary
+ * is loaded on demand.
+ */
 import i18next from 'i18next';
 import { initReactI18next, useTranslation } from 'react-i18next';
 import { formatNumber } from '../util/format.ts';
@@ -6,7 +9,7 @@ import type { Language } from '../util/preferences.ts';
 import { loadMessages } from './messages.ts';
 import { type Dictionary, loadPart, type Part } from './parts.ts';
 
-/** `tasks.running` for the pair `tasks.running_one`, `tasks.running_other`. */
+/** Collapses the plural keys `tasks.running_one` and `tasks.running_other` to `tasks.running`. */
 type WithoutPlural<K> = K extends `${infer Base}_other` ? Base : K extends `${string}_one` ? never : K;
 export type Key = WithoutPlural<keyof Dictionary>;
 
@@ -22,19 +25,19 @@ type Values<K> = [Placeholders<TextOf<K>>] extends [never]
   ? []
   : [values: Readonly<Record<Placeholders<TextOf<K>>, string | number>>];
 
-/** Keys of texts without placeholders: what a table from words to texts can hold. */
+/** Keys of strings without placeholders, which can be used in lookup tables. */
 export type PlainKey = { [K in Key]: Values<K> extends [] ? K : never }[Key];
 
 export type Translate = <K extends Key>(key: K, ...values: Values<K>) => string;
 
-/** Parts that a page has asked for: another language needs them too. */
+/** Dictionary parts that pages have requested. A language switch must load all of them. */
 const wanted = new Set<Part>(['base']);
 
 async function addPart(language: Language, part: Part): Promise<void> {
   i18next.addResourceBundle(language, 'translation', await loadPart(language, part), true, true);
 }
 
-/** Loads the texts of a part in the language in use, also when that changes meanwhile. */
+/** Loads a dictionary part in the current language, and again if the language changes during the load. */
 export async function loadTexts(part: Part): Promise<void> {
   if (wanted.has(part)) return;
   let language: Language;
@@ -51,10 +54,13 @@ function formatCount(value: unknown, _: unknown, language = 'en', { interpolatio
     : String(value);
 }
 
-/** What was asked for last. */
+/** The most recently requested language. */
 let chosen: Language | undefined;
 
-/** Loads a language if needed and switches to it, unless another one is chosen before it has come. */
+/**
+ * Loads a language if needed and switches to it, unless another language is requested before the load
+ * finishes.
+ */
 export async function switchLanguage(language: Language): Promise<void> {
   chosen = language;
   if (!i18next.isInitialized) {
@@ -66,7 +72,7 @@ export async function switchLanguage(language: Language): Promise<void> {
       interpolation: {
         // React escapes what it renders.
         escapeValue: false,
-        // Counts are written as the language does: 1,000.
+        // Format counts for the locale, as in 1,000.
         alwaysFormat: true,
         format: formatCount,
       },
@@ -75,7 +81,7 @@ export async function switchLanguage(language: Language): Promise<void> {
     } as Parameters<typeof i18next.init>[0]);
   }
   const applyMessages = await loadMessages(language);
-  // A page that is opened meanwhile may want further parts.
+  // Loop because a page opened during the load may request more parts.
   for (let loaded = 0; loaded < wanted.size; ) {
     loaded = wanted.size;
     await Promise.all([...wanted].map((part) => addPart(language, part)));
@@ -86,16 +92,19 @@ export async function switchLanguage(language: Language): Promise<void> {
   document.documentElement.lang = language;
 }
 
-/** The translate function of the language in use; the component renders anew when the language changes. */
+/**
+ * Returns the translate function for the current language. The component re-renders when the language
+ * changes.
+ */
 export function useT(): Translate {
   return useTranslation().t as unknown as Translate;
 }
 
-/** For texts made outside of components (toasts, errors). */
+/** Translate function for use outside components, such as in toasts and errors. */
 export const translate: Translate = ((key: string, values?: Record<string, string | number>) =>
   i18next.t(key, values)) as unknown as Translate;
 
-/** The same for a key that was put together; undefined when there is none. */
+/** Translates a key that was built at runtime. Returns undefined if the key does not exist. */
 export function translateIfKnown(
   key: string,
   values: Record<string, string | number> = {},

@@ -1,4 +1,4 @@
-/** What the pages of a guest and the wizard need besides; loaded with them. */
+/** Japanese strings for the guest pages and wizards, loaded together with those pages. */
 import { agent } from './ja/agent.ts';
 import { backups } from './ja/backups.ts';
 import { cloudinit } from './ja/cloudinit.ts';

@@ -1,4 +1,4 @@
-/** What the frame and most pages need; loaded at start. */
+/** Japanese strings for the app shell and most pages, loaded at startup. */
 import { access } from './ja/access.ts';
 import { common } from './ja/common.ts';
 import { frame } from './ja/frame.ts';

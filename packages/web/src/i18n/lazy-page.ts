@@ -2,7 +2,7 @@ import { type ComponentType, type LazyExoticComponent, lazy } from 'react';
 import { loadTexts } from './index.ts';
 import type { Part } from './parts.ts';
 
-/** A page that is loaded when it is shown, together with the texts that it and all below it need. */
+/** Lazily loads a page together with the dictionary part that the page and its children need. */
 export function lazyPage<P extends object>(
   part: Part,
   load: () => Promise<{ default: ComponentType<P> }>,

@@ -1,6 +1,7 @@
 /**
- * Messages of the server and of the API's own checks, by ID (packages/api/src/text.ts). Japanese has all of them. English
- * has only those whose own words are fixed by the public API and meant for programs.
+ * Translates server and API validation messages by ID (see packages/api/src/text.ts). The Japanese catalog
+ * covers all messages. The English catalog only replaces messages whose original wording is fixed by the
+ * public API and intended for programs.
  */
 import { type AnyText, localize } from '@ryokan/api/text.ts';
 import type { Language } from '../util/preferences.ts';
@@ -14,7 +15,7 @@ const loaders: Readonly<Record<Language, () => Promise<Catalogue>>> = {
 
 let catalogue: Catalogue = {};
 
-/** Loads the messages of a language; the function that it returns makes them those of the page. */
+/** Loads the message catalog for a language. Returns a function that activates it. */
 export async function loadMessages(language: Language): Promise<() => void> {
   const loaded = await loaders[language]();
   return () => {
@@ -22,12 +23,13 @@ export async function loadMessages(language: Language): Promise<() => void> {
   };
 }
 
-/** A message in the language of the page. */
+/** Returns a message in the current UI language. */
 export const localized = (text: AnyText): string => ended(localize(text, catalogue).trim());
 
 /**
- * English messages have no full stop, as the command line prints them; on a page, several sentences end with one. Not after
- * a colon, behind which a command or the words of a program may stand.
+ * Adds a final period to a message with several sentences. English messages omit it because the CLI prints
+ * them as they are. No period is added if the last sentence contains a colon, because a command or program
+ * output may follow it.
  */
 function ended(text: string): string {
   const last = text.lastIndexOf('. ');

@@ -1,6 +1,6 @@
 /**
- * The dictionaries in parts: `base` is loaded at start, the others together with the first page that needs them, so that
- * the login does not wait for the words of a hundred dialogs.
+ * Splits the dictionaries into parts. `base` is loaded at startup, and each other part is loaded with the
+ * first page that needs it. This keeps the login page from waiting for the strings of every dialog.
  */
 import type { Language } from '../util/preferences.ts';
 import type { account } from './en/account.ts';

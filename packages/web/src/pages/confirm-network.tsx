@@ -9,8 +9,8 @@ import { Loading } from '../components/feedback/loading.tsx';
 import { useT } from '../i18n/index.ts';
 
 /**
- * Opened at the new address of a node while its network is on trial: that it opens at all is what the confirmation says. The
- * code stands behind the `#`, which browsers send to nobody.
+ * Confirms a trial network change from the node's new address. Reaching this page proves that the new config
+ * works. The confirmation code is in the URL fragment, which browsers do not send in requests.
  */
 export default function ConfirmNetwork() {
   const t = useT();

@@ -21,7 +21,7 @@ const StoppedGuest = lazy(() =>
   import('./guest/console/stopped-guest.tsx').then((all) => ({ default: all.StoppedGuest })),
 );
 
-/** A console in a window of its own: nothing but toolbar and screen. */
+/** A console in a separate window, with only the toolbar and screen. */
 export default function ConsoleWindow() {
   const session = useSession();
   const location = useLocation();

@@ -5,12 +5,15 @@ import { useSearchParams } from 'react-router';
 import { beginOpenIdLogin, completeOpenIdLogin, takeOpenIdAnswer } from '../api/openid-login.ts';
 import { useT } from '../i18n/index.ts';
 
-/** Completes a login with which a provider has sent the browser back. True while that is under way. */
+/**
+ * Completes the login after the OpenID provider has redirected the browser back. Returns true while the login
+ * is in progress.
+ */
 export function useOpenIdAnswer(onFailure: (text: string) => void): boolean {
   const t = useT();
   const [answer] = useState(takeOpenIdAnswer);
   const [busy, setBusy] = useState(answer !== undefined);
-  // biome-ignore lint/correctness/useExhaustiveDependencies: an answer is good for one try
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the authorization code can be used only once
   useEffect(() => {
     if (!answer) return;
     const fail = (text: string) => {
@@ -23,7 +26,7 @@ export function useOpenIdAnswer(onFailure: (text: string) => void): boolean {
   return busy;
 }
 
-/** Takes the place of name and password for realms whose users log in elsewhere. */
+/** Replaces the user name and password fields for OpenID realms. */
 export function OpenIdButton(props: {
   realm: string;
   name: string;

@@ -26,7 +26,7 @@ const SecondStep = lazyPage('account', () => import('./account/second-step.tsx')
 
 const lastKey = 'ryokan.login';
 
-/** Only a path on this server: a link from elsewhere must not lead away after the login. */
+/** Returns `next` only if it is a path on this server, which prevents open redirects after login. */
 export function safeNext(next: string | null): string {
   return next?.startsWith('/') && !next.startsWith('//') && !next.includes('\\')
     ? next
@@ -99,7 +99,7 @@ function LoginForm({ onChallenge }: { onChallenge: (challenge: Challenge) => voi
     setBusy(true);
     setError(undefined);
     try {
-      // `root@pam` typed in full wins over the list.
+      // A realm typed as part of the user name, as in `root@pam`, overrides the dropdown.
       const [name, typedRealm] = user.trim().split(/@(?=[^@]*$)/);
       const known = realms.some((one) => one.realm === typedRealm);
       const [loginName, loginRealm] = known ? [name ?? '', typedRealm ?? ''] : [user.trim(), chosen];

@@ -3,7 +3,7 @@ import { Link } from 'react-router';
 import { Empty } from '../components/feedback/empty.tsx';
 import { useT } from '../i18n/index.ts';
 
-/** For addresses that lead nowhere, and objects that are gone. */
+/** Page for unknown URLs and for objects that no longer exist. */
 export default function NotFound({ what }: { what?: string }) {
   const t = useT();
   return (

@@ -1,4 +1,7 @@
-/** Styles of the whole page, in order: PatternFly's base and tokens, then ours. Components bring their own. */
+/**
+ * Imports the global styles in order: PatternFly's base styles and tokens, then ours. Components import their
+ * own styles.
+ */
 import '@patternfly/react-core/dist/styles/base.css';
 import './tokens.css';
 import './controls.css';

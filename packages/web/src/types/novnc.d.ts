@@ -1,4 +1,7 @@
-/** The part of noVNC's API that we use (noVNC docs/API.md); the package ships no types. */
+/**
+ * Type declarations for the part of the noVNC API that we use (see docs/API.md in noVNC). The package does
+ * not ship types.
+ */
 declare module '@novnc/novnc' {
   export interface RfbOptions {
     readonly shared?: boolean;

@@ -1,4 +1,4 @@
-/** What a person chose for this browser: theme, language, tree and drawer. Kept in localStorage. */
+/** Per-browser user preferences (theme, language, resource tree and task drawer), stored in localStorage. */
 import { useSyncExternalStore } from 'react';
 
 export type ThemeChoice = 'auto' | 'light' | 'dark';
@@ -11,11 +11,11 @@ export interface Preferences {
   /** Width of the tree in CSS pixels. */
   readonly treeWidth: number;
   readonly drawerOpen: boolean;
-  /** Ids of collapsed tree branches. */
+  /** IDs of the collapsed tree branches. */
   readonly collapsed: readonly string[];
 }
 
-// The same name is read by public/theme.js before the first paint.
+// public/theme.js reads the same key before the first paint.
 const storageKey = 'ryokan.preferences';
 
 const browserLanguage = (): Language =>
@@ -52,7 +52,8 @@ export function setPreferences(change: Partial<Preferences>): void {
   try {
     localStorage.setItem(storageKey, JSON.stringify(current));
   } catch {
-    // Private mode or full: the choice then lasts as long as the page.
+    // Storage is unavailable in private mode or when it is full. The preference then lasts until the page is
+    // reloaded.
   }
   applyTheme(current.theme);
   for (const listener of listeners) listener();
@@ -80,7 +81,7 @@ function applyTheme(theme: ThemeChoice): void {
   root.style.colorScheme = dark ? 'dark' : 'light';
 }
 
-/** Follows the system's theme while the choice is `auto`. Call once at start. */
+/** Follows the system theme while the preference is `auto`. Call once at startup. */
 export function watchSystemTheme(): void {
   darkQuery().addEventListener('change', () => {
     applyTheme(preferences().theme);
@@ -88,12 +89,14 @@ export function watchSystemTheme(): void {
   });
 }
 
-/** Follows a theme or language that was chosen in another tab. `loadTexts` fetches the texts of a language. */
+/**
+ * Applies theme and language changes made in other tabs. `loadTexts` fetches the translations for a language.
+ */
 export function watchOtherTabs(loadTexts: (language: Language) => Promise<void>): void {
   addEventListener('storage', async ({ key }) => {
     if (key !== storageKey) return;
     await loadTexts(load().language);
-    // Another choice may have followed while the texts came.
+    // Read the preferences again, because they may have changed while the translations were loading.
     const { theme, language } = load();
     current = { ...preferences(), theme, language };
     applyTheme(theme);
@@ -101,7 +104,7 @@ export function watchOtherTabs(loadTexts: (language: Language) => Promise<void>)
   });
 }
 
-/** Whether the page is dark now; for plots and terminals that paint by themselves. */
+/** Returns true if the dark theme is active. Used by plots and terminals, which do their own drawing. */
 export function useDark(): boolean {
   const { theme } = usePreferences();
   return useSyncExternalStore(subscribe, () => isDark(theme));

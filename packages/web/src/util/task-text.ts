@@ -1,7 +1,7 @@
 import { type AnyText, Text, type TextsByProperty, textIn } from '@ryokan/api/text.ts';
 import { type Key, translateIfKnown } from '../i18n/index.ts';
 
-/** Task types that have a text of their own. The texts take the UPID's id field. */
+/** Translation keys by task type. Each text takes the ID field of the UPID as a parameter. */
 const texts: Readonly<Record<string, Key>> = {
   qmcreate: 'task.qmcreate',
   qmstart: 'task.qmstart',
@@ -101,7 +101,7 @@ const texts: Readonly<Record<string, Key>> = {
   zfsremove: 'task.zfsremove',
 };
 
-/** What a task does, in words: `VM 100 – Start`. */
+/** Returns a human-readable description of a task, such as `VM 100 – Start`. */
 export function describeTask(type: string, id: string): string {
   const key = texts[type];
   const text = key && translateIfKnown(key, { id });
@@ -115,7 +115,7 @@ export interface LogLine {
   readonly texts?: TextsByProperty | undefined;
 }
 
-/** The warnings in the lines of a task's log, in their order. */
+/** Extracts the warnings from the lines of a task log, in order. */
 export function warningsIn(lines: readonly LogLine[]): AnyText[] {
   return lines
     .filter(({ t }) => t.startsWith(warningMark))

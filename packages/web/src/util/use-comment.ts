@@ -1,6 +1,9 @@
 import { type PlainKey, useT } from '../i18n/index.ts';
 
-/** Comments that the server writes itself, until somebody changes them. */
+/**
+ * Translation keys for the default comments that the server generates. They no longer match once a user edits
+ * the comment.
+ */
 const own: Readonly<Record<string, PlainKey>> = {
   'Linux PAM standard authentication': 'comment.pam',
   'Ryokan authentication server': 'comment.pve',
@@ -8,7 +11,7 @@ const own: Readonly<Record<string, PlainKey>> = {
   'Email to root@pam': 'comment.mailToRoot',
 };
 
-/** Shows a stored comment: as it is, or in the user's language when it is one of the server's own. */
+/** Returns a function that translates server-generated comments and leaves all other comments unchanged. */
 export function useComment(): (comment: string | undefined) => string {
   const t = useT();
   return (comment = '') => {

@@ -14,7 +14,7 @@ export interface Format {
   relative(epoch: number, now: number): string;
 }
 
-/** The formatting functions in the language of the page. */
+/** Returns the formatting functions, bound to the UI language. */
 export function useFormat(): Format {
   const { language } = usePreferences();
   return useMemo(

@@ -1,9 +1,9 @@
 import { useSyncExternalStore } from 'react';
 
-/** Keep in step with the media queries of styles/. */
+/** Keep in sync with the media queries in styles/. */
 const query = '(max-width: 767px)';
 
-/** Whether the window is as narrow as a phone. */
+/** Returns true if the viewport is phone-sized. */
 export function useNarrow(): boolean {
   return useSyncExternalStore(
     (listener) => {

@@ -1,4 +1,7 @@
-/** One clock for the whole page: all relative times tick together, and only while something shows them. */
+/**
+ * A shared clock, so that all relative times on the page update together. The timer runs only while there are
+ * subscribers.
+ */
 import { useSyncExternalStore } from 'react';
 
 const everyMs = 10_000;
@@ -7,7 +10,7 @@ let now = Math.floor(Date.now() / 1000);
 let timer: ReturnType<typeof setInterval> | undefined;
 
 function subscribe(listener: () => void): () => void {
-  // While nobody looked, the clock stood still.
+  // The timer was stopped while there were no subscribers, so `now` is stale.
   if (listeners.size === 0) now = Math.floor(Date.now() / 1000);
   listeners.add(listener);
   timer ??= setInterval(() => {
@@ -23,7 +26,7 @@ function subscribe(listener: () => void): () => void {
   };
 }
 
-/** Seconds since the epoch, anew every ten seconds. */
+/** Returns the current Unix time in seconds, updated every ten seconds. */
 export function useNow(): number {
   return useSyncExternalStore(subscribe, () => now);
 }

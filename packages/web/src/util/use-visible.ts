@@ -1,6 +1,6 @@
 import { useSyncExternalStore } from 'react';
 
-/** Whether the page can be seen: measuring stops in background tabs. */
+/** Returns true if the page is visible. Used to pause polling in background tabs. */
 export function useVisible(): boolean {
   return useSyncExternalStore(
     (listener) => {

@@ -4,17 +4,19 @@ import { Measure } from './measure.tsx';
 
 export interface MeterProps {
   readonly label: string;
-  /** Share in use, 0..1; more counts as all. Undefined when not known. */
+  /** Fraction in use, from 0 to 1. Larger values are clamped. Undefined if unknown. */
   readonly share: number | undefined;
-  /** What stands below the bar, such as `1.2 GiB of 4 GiB`. */
+  /** Text below the bar, such as `1.2 GiB of 4 GiB`. */
   readonly detail?: string;
-  /** From which share on it is a matter of concern; undefined: never (a busy CPU is no fault). */
+  /**
+   * Fraction at which the bar switches to the warning color. Omit it where high usage is normal, as for CPU.
+   */
   readonly warnAt?: number;
 }
 
 const percentOf = (share: number | undefined) => Math.round(Math.min(1, Math.max(0, share ?? 0)) * 100);
 
-/** The bar alone; it never carries the information by itself. */
+/** A usage bar without text. Always show the value as text next to it. */
 export function Bar({ label, share, warnAt }: Omit<MeterProps, 'detail'>) {
   const high = share !== undefined && warnAt !== undefined && share >= warnAt;
   return (
@@ -31,7 +33,7 @@ export function Bar({ label, share, warnAt }: Omit<MeterProps, 'detail'>) {
   );
 }
 
-/** Usage with its figures in text. */
+/** A usage bar with a label and the value as text. */
 export function Meter({ label, share, detail, warnAt }: MeterProps) {
   const format = useFormat();
   return (
@@ -48,7 +50,7 @@ export function Meter({ label, share, detail, warnAt }: MeterProps) {
   );
 }
 
-/** The small form for table cells: number and bar on one line. */
+/** Compact meter for table cells, with the percentage and bar on one line. */
 export function UseCell({ share, label, warnAt }: Omit<MeterProps, 'detail'>) {
   const format = useFormat();
   if (share === undefined) return <span className="ry-subtle">–</span>;
@@ -62,12 +64,12 @@ export function UseCell({ share, label, warnAt }: Omit<MeterProps, 'detail'>) {
   );
 }
 
-/** A row of figures across the page; its cells are `Figure`. */
+/** A full-width row of `Figure` cells. */
 export function Strip({ children }: { children: ReactNode }) {
   return <div className="ry-strip">{children}</div>;
 }
 
-/** One large figure with its name, what it is part of, and a bar or chart at its foot. */
+/** A large number with a name, optional details such as the total, and a bar or chart below it. */
 export function Figure(props: { name: string; value: ReactNode; detail?: ReactNode; children?: ReactNode }) {
   return (
     <div className="ry-strip-cell">
@@ -81,7 +83,7 @@ export function Figure(props: { name: string; value: ReactNode; detail?: ReactNo
   );
 }
 
-/** Usage of something as a figure of the strip. */
+/** A `Figure` that shows usage as a percentage and a bar. */
 export function UsageFigure({ label, share, detail, warnAt }: MeterProps) {
   const format = useFormat();
   return (

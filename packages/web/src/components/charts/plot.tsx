@@ -11,12 +11,14 @@ export interface PlotSeries {
   readonly key: string;
   readonly label: string;
 }
-/** One measurement: `time` in seconds since the epoch, values by name. */
+/** One data point, with `time` in seconds since the epoch and the values keyed by metric name. */
 export type Sample = Readonly<Record<string, number | undefined>>;
 
-/** Keep in step with .ry-plot-box in styles/page.css. */
+/** Keep in sync with .ry-plot-box in styles/page.css. */
 const height = 140;
-/** First and second line; both keep 3:1 against their background. */
+/**
+ * Colors of the first and second series. Both have a contrast ratio of at least 3:1 against the background.
+ */
 const strokes = { light: ['#3f6fb0', '#b4620f'], dark: ['#6f9fdc', '#e0a052'] } as const;
 const fills = { light: '#3f6fb01c', dark: '#6f9fdc24' } as const;
 
@@ -26,7 +28,10 @@ function printer(unit: PlotUnit, format: Format): (value: number) => string {
   return unit === 'rate' ? format.rate : (value) => format.number(value);
 }
 
-/** Columns as the plotting library wants them: times, then one array a series; gaps are null. */
+/**
+ * Converts samples to uPlot's column format: an array of timestamps followed by one array per series. Missing
+ * values become null.
+ */
 export function toColumns(samples: readonly Sample[], keys: readonly string[]): UPlot.AlignedData {
   const rows = samples.filter((sample) => typeof sample.time === 'number');
   const columns = keys.map((key) =>
@@ -41,7 +46,7 @@ interface PlotProps {
   readonly series: readonly PlotSeries[];
 }
 
-/** A chart. Without two points there is no line and no axis: it says so, or shows its outline while they are loaded. */
+/** A line chart. Shows a placeholder while loading, and a message if there are fewer than two samples. */
 export function Plot(props: PlotProps & { samples: readonly Sample[] | undefined }) {
   const t = useT();
   const { samples } = props;
@@ -68,13 +73,13 @@ function Chart(props: PlotProps & { samples: readonly Sample[] }) {
   const { title, unit, series, samples } = props;
   const keys = series.map((one) => one.key).join();
   const data = useMemo(() => toColumns(samples, keys.split(',')), [samples, keys]);
-  // Under the pointer, or the newest one.
+  // Index of the sample under the pointer. If undefined, the newest sample is shown.
   const [at, setAt] = useState<number>();
   const latest = (at === undefined ? undefined : samples[at]) ?? samples[samples.length - 1];
   const print = printer(unit, format);
   const labels = series.map((one) => one.label).join();
 
-  // biome-ignore lint/correctness/useExhaustiveDependencies: new data go in by setData below; these need a new plot
+  // biome-ignore lint/correctness/useExhaustiveDependencies: only these values require a new plot, and setData below handles data changes
   useEffect(() => {
     const element = box.current;
     if (!element) return;
@@ -124,16 +129,19 @@ function Chart(props: PlotProps & { samples: readonly Sample[] }) {
   );
 }
 
-/** Steps of the time axis in seconds: minutes, hours, days, weeks, months. */
+/** Tick intervals for the time axis in seconds, from one minute to one month. */
 const timeSteps = [
   60, 300, 600, 900, 1800, 3600, 7200, 14400, 21600, 43200, 86400, 172800, 604800, 1209600, 2592000,
 ];
-/** Steps of sizes: 1, 2, 5 … of each binary unit, so that the axis reads 512 MiB and not 488. */
+/**
+ * Tick intervals for byte axes: 1, 2, 5 and so on times each binary unit. This gives round labels such as 500
+ * MiB.
+ */
 const binarySteps = Array.from({ length: 6 }, (_, unit) =>
   [1, 2, 5, 10, 20, 50, 100, 200, 500].map((step) => step * 1024 ** unit),
 ).flat();
 
-/** Hours and minutes, or the day when the axis spans more than two days. */
+/** Formats a tick as the time of day, or as a date if the axis spans more than two days. */
 function timeText(value: number, splits: readonly number[], format: Format): string {
   const span = (splits[splits.length - 1] ?? 0) - (splits[0] ?? 0);
   return span > 2 * 86400 ? format.day(value) : format.clock(value);
@@ -163,7 +171,7 @@ function options(
     hooks: { setCursor: [(plot) => onCursor(plot.cursor.idx ?? undefined)] },
     cursor: { drag: { x: false, y: false }, points: { size: 6 } },
     scales: {
-      // Axis values are printed by Intl, in the time zone of the browser.
+      // The time labels are formatted with Intl, in the browser's time zone.
       x: { time: false },
       y: {
         range: (_, __, max) => [

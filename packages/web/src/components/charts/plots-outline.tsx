@@ -3,7 +3,7 @@ import { useT } from '../../i18n/index.ts';
 import { Panel } from '../facts.tsx';
 import { Skeleton } from '../feedback/loading.tsx';
 
-/** The place of charts that are still to come, as large as they will be. */
+/** Placeholder for charts that are still loading, in their final size. */
 export function PlotsOutline({ titles, actions }: { titles: readonly string[]; actions?: ReactNode }) {
   const t = useT();
   return (

@@ -1,4 +1,6 @@
-/** Measurements over time. Loaded on demand, since the plotting library is not needed for the first page. */
+/**
+ * Charts of metrics over time. Loaded on demand, because the first page does not need the plotting library.
+ */
 import { FormSelect, FormSelectOption } from '@patternfly/react-core';
 import type { Method, ParamsOf } from '@ryokan/api/method.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';

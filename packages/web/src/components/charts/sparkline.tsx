@@ -1,9 +1,15 @@
-/** A small line chart without axes, for table cells and figures. What it shows is said beside it in numbers. */
+/**
+ * A small line chart without axes for table cells and summary figures. It is decorative, because the value is
+ * shown as a number next to it.
+ */
 
 const width = 60;
 const height = 20;
 
-/** SVG paths of the line and of the area below it. Values are shares of `top`; gaps end a line. */
+/**
+ * Returns the SVG paths of the line and the area below it. Values are scaled relative to `top`, and a null
+ * value breaks the line.
+ */
 export function sparkPaths(values: readonly (number | null)[], top: number): { line: string; area: string } {
   const step = width / Math.max(1, values.length - 1);
   const runs: (readonly [x: number, y: number])[][] = [[]];
@@ -22,7 +28,7 @@ export function sparkPaths(values: readonly (number | null)[], top: number): { l
 }
 
 export function Sparkline({ values }: { values: readonly (number | null)[] | undefined }) {
-  // A quiet guest has a flat line at the bottom, not noise as high as the cell.
+  // The minimum scale keeps an idle guest's line flat instead of magnifying noise to the full height.
   const top = Math.max(0.2, ...(values ?? []).map((value) => value ?? 0));
   const { line, area } = sparkPaths(values ?? [], top);
   return (

@@ -11,15 +11,15 @@ const texts: Readonly<Record<ConsoleStatus, PlainKey>> = {
   failed: 'console.failed',
 };
 
-/** Toolbar, status line and the place of a screen or terminal, with full screen. */
+/** Container for a VNC screen or terminal, with a toolbar, connection status and full-screen mode. */
 export function ConsoleFrame(props: {
   status: ConsoleStatus;
   message: string | undefined;
   onRetry: () => void;
   toolbar: ReactNode;
-  /** True: the content has its own size and scrolls. */
+  /** Set to true if the content has its own size and should scroll. */
   scroll?: boolean;
-  /** In place of the content while there is nothing to connect to. */
+  /** Placeholder shown while there is nothing to connect to. */
   off?: ReactNode;
   children: ReactNode;
 }) {

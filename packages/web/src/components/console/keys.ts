@@ -1,8 +1,10 @@
-/** Key combinations and texts as X11 keysyms (RFC 6143, section 7.5.4; X11 keysymdef). */
+/** Maps key combinations and text to X11 keysyms (RFC 6143, section 7.5.4, and X11 keysymdef). */
 
 export interface Key {
   readonly keysym: number;
-  /** Physical key (UI Events `code`); lets QEMU take the key whatever the keyboard layout is. */
+  /**
+   * Physical key (the UI Events `code`), which lets QEMU identify the key regardless of the keyboard layout.
+   */
   readonly code: string;
 }
 
@@ -17,7 +19,7 @@ export interface Combination {
   readonly keys: readonly Key[];
 }
 
-/** What a browser or desktop would keep for itself. */
+/** Key combinations that the browser or desktop would intercept. */
 export const combinations: readonly Combination[] = [
   ...[1, 2, 3, 4, 5, 6, 7].map((n) => ({ name: `Ctrl+Alt+F${n}`, keys: [control, alt, functionKey(n)] })),
   { name: 'Ctrl+Alt+Backspace', keys: [control, alt, key(0xff08, 'Backspace')] },
@@ -36,7 +38,7 @@ export interface Stroke {
   readonly shift: boolean;
 }
 
-/** The key strokes that type a text on a US keyboard; characters beyond it go as Unicode keysyms. */
+/** Returns the keystrokes that type `text` on a US keyboard. Other characters are sent as Unicode keysyms. */
 export function strokesOf(text: string): Stroke[] {
   const strokes: Stroke[] = [];
   for (const character of text.replace(/\r\n?/g, '\n')) {

@@ -4,7 +4,10 @@ import type { TerminalProps } from './terminal.tsx';
 
 const Screen = lazy(() => import('./terminal.tsx').then((all) => ({ default: all.Terminal })));
 
-/** A terminal, loaded when one is looked at: so many pages open one that it would come with the first page otherwise. */
+/**
+ * Loads the terminal on first render. So many pages use it that a static import would put it in the initial
+ * bundle.
+ */
 export function Terminal(props: TerminalProps) {
   return (
     <Suspense fallback={<Loading />}>

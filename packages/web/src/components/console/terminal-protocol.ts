@@ -1,6 +1,7 @@
 /**
- * The terminal protocol over the WebSocket of `termproxy`: first `user:ticket\n`, answered by `OK`; then `0:LENGTH:DATA`
- * for input (length in bytes), `1:COLUMNS:ROWS:` for the size and `2` to keep the connection.
+ * Implements the terminal protocol of the `termproxy` WebSocket. The client first sends `user:ticket` and a
+ * newline, and the server replies `OK`. After that, the client sends `0:LENGTH:DATA` for input (length in
+ * bytes), `1:COLUMNS:ROWS:` to resize and `2` as a keepalive.
  */
 const encoder = new TextEncoder();
 
@@ -19,7 +20,10 @@ export function size(columns: number, rows: number): string {
   return `1:${columns}:${rows}:`;
 }
 
-/** The first answer: whether we are in, and what came after it in the same message. */
+/**
+ * Parses the server's first message. Returns whether the login was accepted and any output that follows the
+ * `OK`.
+ */
 export function readGreeting(bytes: Uint8Array): { accepted: boolean; rest: Uint8Array } {
   const accepted = bytes[0] === 0x4f && bytes[1] === 0x4b;
   return { accepted, rest: accepted ? bytes.subarray(2) : bytes };

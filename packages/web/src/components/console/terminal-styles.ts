@@ -1,14 +1,17 @@
 /**
- * xterm.js writes its colours into `style` elements and style attributes, which the content security policy forbids, as
- * it forbids all inline styles. Here both become what the policy allows, because only a program can make it: style
- * sheets of the document, and styles set property by property. xterm.js has an option for a document of its own
- * (documentOverride), but makes its rows and its scroll bar by the page's.
+ * Makes xterm.js work under the content security policy, which forbids inline styles. xterm.js writes its
+ * colors to `style` elements and style attributes. This module redirects both to CSSOM APIs, which the policy
+ * allows because only scripts can use them. The `documentOverride` option is not sufficient, because xterm.js
+ * still creates its rows and scrollbar through the page's document.
  */
 import type { Terminal } from '@xterm/xterm';
 
 const create = Document.prototype.createElement;
 
-/** An element that shows nothing; its text is a style sheet of the document for as long as it is not removed. */
+/**
+ * Creates an invisible substitute for a `style` element. Its text is applied as an adopted style sheet until
+ * the element is removed.
+ */
 function styleElement(): HTMLElement {
   const sheet = new CSSStyleSheet();
   const element: HTMLElement = create.call(document, 'template');
@@ -21,7 +24,7 @@ function styleElement(): HTMLElement {
   return element;
 }
 
-/** Opens a terminal: all of its `style` elements are made meanwhile. */
+/** Opens the terminal and intercepts its `style` elements, all of which xterm.js creates during `open`. */
 export function openTerminal(terminal: Terminal, parent: HTMLElement): void {
   const createElement = (name: string) => (name === 'style' ? styleElement() : create.call(document, name));
   Object.defineProperty(document, 'createElement', { value: createElement, configurable: true });
@@ -32,7 +35,7 @@ export function openTerminal(terminal: Terminal, parent: HTMLElement): void {
   }
 }
 
-/** Pieces of text have colours that are not of the palette as their style attribute. */
+/** xterm.js sets colors outside the palette through the style attribute of text spans. */
 HTMLSpanElement.prototype.setAttribute = function (name, value) {
   if (name === 'style') this.style.cssText = value;
   else Element.prototype.setAttribute.call(this, name, value);

@@ -14,25 +14,28 @@ import { connectSoon, useReconnect } from './use-reconnect.ts';
 export interface TerminalAccess {
   readonly user: string;
   readonly ticket: string;
-  /** WebSocket address. */
+  /** WebSocket URL. */
   readonly url: string;
 }
 
 export interface TerminalProps {
-  /** Asks for a new ticket; called for each connection. */
+  /** Requests a new ticket. Called for each connection. */
   readonly open: () => Promise<TerminalAccess>;
-  /** Changes when another console is meant. */
+  /** Identifies the console. Changing it triggers a new connection. */
   readonly id: string;
   readonly available: boolean;
-  /** Shown while it is not available. */
+  /** Placeholder shown while the console is unavailable. */
   readonly off?: ReactNode;
   readonly actions?: ReactNode;
   readonly label: string;
-  /** True: when the other side ends, stay and offer a new session instead of starting one (a shell that was left). */
+  /**
+   * If true, the terminal does not reconnect when the remote side closes, such as after the user exits a
+   * shell. It offers a new session instead.
+   */
   readonly once?: boolean;
 }
 
-/** A terminal on a serial port or a shell. */
+/** A terminal connected to a serial port or a shell. */
 export function Terminal({ open, id, available, off, actions, label, once }: TerminalProps) {
   const t = useT();
   const attempt = useReconnect();
@@ -40,7 +43,7 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
   const terminal = useRef<XTerm>(null);
   const { connected, lost, failed } = attempt;
 
-  // The terminal lives as long as the page: its text stays readable while the connection comes and goes.
+  // Create the terminal only once, so that its contents survive reconnects.
   useEffect(() => {
     const element = box.current;
     if (!element) return;
@@ -65,7 +68,7 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
     };
   }, []);
 
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the attempt's number and the id start a connection
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a change of the attempt number or ID must trigger a new connection
   useEffect(() => {
     const term = terminal.current;
     if (!available || !term) return;
@@ -131,7 +134,9 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
   );
 }
 
-/** Speaks the terminal protocol; returns the function that ends the connection. */
+/**
+ * Connects the terminal to the WebSocket using the terminal protocol. Returns a function that disconnects.
+ */
 function connect(
   term: XTerm,
   access: TerminalAccess,

@@ -3,31 +3,32 @@ import { useCallback, useEffect, useRef, useState } from 'react';
 export type ConsoleStatus = 'off' | 'connecting' | 'connected' | 'waiting' | 'failed';
 
 export interface Attempt {
-  /** Counts up with every try to connect; put it into the dependencies of the effect that connects. */
+  /** Incremented for each connection attempt. Add it to the dependencies of the effect that connects. */
   readonly number: number;
   readonly status: ConsoleStatus;
   readonly message: string | undefined;
   connected(): void;
-  /** The connection is gone: try again soon, each time a little later. */
+  /** Reports a lost connection and schedules a retry with exponential backoff. */
   lost(message?: string): void;
-  /** Trying again by itself makes no sense (refused). */
+  /** Reports a permanent failure, such as denied access. Does not schedule a retry. */
   failed(message: string): void;
-  /** Try now. */
+  /** Reconnects immediately. */
   retry(): void;
 }
 
 const longestPauseMs = 15_000;
 
 /**
- * Begins to connect in a moment, unless it is taken back at once: the node would keep an unused console open until it
- * times out. For effects, which React may run twice and which a quick change of the tab ends. Gives the taking back.
+ * Defers `connect` to the next tick and returns a function that cancels it. React may run an effect twice,
+ * and a quick tab switch cleans it up right away. Without the delay, the node would keep an unused console
+ * open until it times out.
  */
 export function connectSoon(connect: () => void): () => void {
   const soon = setTimeout(connect);
   return () => clearTimeout(soon);
 }
 
-/** Keeps a console connected: what to show, and when to try again. */
+/** Tracks a console's connection status and schedules reconnects. */
 export function useReconnect(): Attempt {
   const [number, setNumber] = useState(0);
   const [status, setStatus] = useState<ConsoleStatus>('connecting');

@@ -24,15 +24,17 @@ import { consoleUrl } from './websocket-url.ts';
 export interface VncScreenProps {
   readonly node: string;
   readonly vmid: number;
-  /** False: the guest does not run, so there is no screen to connect to. */
+  /** Whether the guest is running. A stopped guest has no screen to connect to. */
   readonly running: boolean;
-  /** More buttons for the toolbar. */
+  /** Additional toolbar buttons. */
   readonly actions?: ReactNode;
-  /** Shown in the place of the screen while the guest does not run. */
+  /** Placeholder shown while the guest is not running. */
   readonly stopped: ReactNode;
 }
 
-/** The guest's screen with its toolbar; connects again by itself when the connection or the guest comes back. */
+/**
+ * The guest's VNC screen with a toolbar. Reconnects automatically after a lost connection or a guest restart.
+ */
 export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenProps) {
   const t = useT();
   const attempt = useReconnect();
@@ -43,7 +45,7 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
   const [pasting, setPasting] = useState(false);
   const { connected, lost, failed } = attempt;
 
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the attempt's number is what starts a connection
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a change of the attempt number must trigger a new connection
   useEffect(() => {
     const element = target.current;
     if (!running || !element) return;
@@ -75,7 +77,7 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
         if (!closed) lost();
       });
       screen.addEventListener('clipboard', ({ detail }) => {
-        // The browser may refuse without a recent gesture; the text is then lost, as with a real screen.
+        // The browser may deny clipboard access without a recent user gesture. The text is then dropped.
         void navigator.clipboard?.writeText(detail.text).catch(() => undefined);
       });
     };
@@ -145,7 +147,10 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
   );
 }
 
-/** Types with a small pause between strokes: firmware and installers drop keys that come too fast. */
+/**
+ * Types text with a short delay between keystrokes, because firmware and installers drop keys that arrive too
+ * quickly.
+ */
 async function typeText(screen: RFB | null, text: string): Promise<void> {
   for (const stroke of strokesOf(text)) {
     if (stroke.shift) screen?.sendKey(shift.keysym, shift.code, true);

@@ -1,4 +1,4 @@
-/** The WebSocket address of a console, from what `vncproxy` or `termproxy` answered. */
+/** Builds a console's WebSocket URL from the `vncproxy` or `termproxy` response. */
 import { fillPath, type Params } from '@ryokan/api/client.ts';
 
 export function consoleUrl(

@@ -1,4 +1,4 @@
-/** PatternFly's alert, which announces its kind to screen readers in the language of the page. */
+/** Wraps PatternFly's alert so that screen readers announce its variant in the UI language. */
 import { type AlertProps, Alert as PatternFlyAlert } from '@patternfly/react-core';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 

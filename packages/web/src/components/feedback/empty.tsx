@@ -1,10 +1,10 @@
 import { EmptyState, EmptyStateActions, EmptyStateBody, EmptyStateFooter } from '@patternfly/react-core';
 import type { ComponentType, ReactNode } from 'react';
 
-/** A page without content: what would stand here and the first step to it. */
+/** Empty state that explains what would appear here and how to get started. */
 export function Empty(props: {
   title: string;
-  /** h1 where this is all of the page. */
+  /** Use h1 if the empty state is the page's only content. */
   heading?: 'h1' | 'h2';
   icon?: ComponentType;
   children?: ReactNode;

@@ -6,18 +6,21 @@ import { localized } from '../../i18n/messages.ts';
 import { Alert } from './alert.tsx';
 
 export interface ErrorText {
-  /** What went wrong. */
+  /** The error message. */
   readonly text: string;
-  /** What to do about it, where the text does not say so itself. */
+  /** Suggested fix, if the message does not include one. */
   readonly advice?: string;
 }
 
-/** An error for people: the server's text, or its parameters one by one, and what to do in the language of the page. */
+/**
+ * Formats an error for display in the UI language. Returns the server's message or its per-parameter errors,
+ * and advice where available.
+ */
 export function describeError(error: unknown, t: Translate): ErrorText {
   if (!(error instanceof ApiError)) return { text: localized(textOf(error)) };
   const problems = Object.entries(error.texts).map(([key, text]) => `${key}: ${localized(text)}`);
   if (problems.length > 0) return { text: problems.join('\n') };
-  // Nobody answered, so there is no text of the server.
+  // There is no server message, because the request got no response.
   if (error.status === 0) return { text: t('error.unavailable') };
   const advice = adviceFor(error, t);
   return { text: localized(textOf(error)), ...(advice ? { advice } : {}) };
@@ -36,7 +39,7 @@ function adviceFor(error: ApiError, t: Translate): string | undefined {
   }
 }
 
-/** A failed read or a refused change, in place. */
+/** Inline alert for a failed query or a rejected change. */
 export function ErrorNotice(props: { error: unknown; title?: string; onRetry?: () => void }) {
   const t = useT();
   const { title, onRetry } = props;

@@ -2,14 +2,17 @@ import type { ReactNode } from 'react';
 import { ErrorNotice } from './error-notice.tsx';
 import { Loading } from './loading.tsx';
 
-/** What a query answers, as far as it matters here. */
+/** The subset of a query result that `Loaded` uses. */
 export interface Answer<T> {
   readonly data: T | undefined;
   readonly error: unknown;
   readonly refetch: () => unknown;
 }
 
-/** A page made of an answer: the error with another try, nothing for a moment while it loads, then the page. */
+/**
+ * Renders `children` once the query has data. Shows a placeholder while loading, or an error with a retry
+ * button if the query fails.
+ */
 export function Loaded<T>(props: { answer: Answer<T>; children: (data: T) => ReactNode }) {
   const { data, error, refetch } = props.answer;
   if (data !== undefined) return props.children(data);

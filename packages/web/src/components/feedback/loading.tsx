@@ -1,9 +1,9 @@
 import { useT } from '../../i18n/index.ts';
 
-/** Widths in percent of the lines that stand for rows still to come. */
+/** Widths of the placeholder lines, in percent. */
 const rows = [34, 22, 41, 28, 37, 25, 31, 20] as const;
 
-/** The outline of a page that is still loading: there at once, and as quiet as what comes. */
+/** Skeleton shown immediately while a page loads. */
 export function Loading() {
   const t = useT();
   return (
@@ -18,7 +18,7 @@ export function Loading() {
   );
 }
 
-/** A grey line in place of a text or figure. */
+/** A gray placeholder for text or a number. */
 export function Skeleton({ width }: { width: string }) {
   return <span aria-hidden className="ry-skeleton" style={{ inlineSize: width }} />;
 }

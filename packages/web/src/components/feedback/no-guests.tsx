@@ -4,7 +4,7 @@ import { may } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
 import { Empty } from './empty.tsx';
 
-/** Where the first guest is still to be made, on a node or anywhere. */
+/** Empty state for a node or datacenter without guests, with buttons to create the first one. */
 export function NoGuests({ node }: { node?: string }) {
   const t = useT();
   const navigate = useNavigate();

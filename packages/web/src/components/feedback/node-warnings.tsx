@@ -16,8 +16,8 @@ import { Loading } from './loading.tsx';
 type Warning = ResultOf<typeof nodeWarnings>[number];
 
 /**
- * What a person should know or mend on nodes, above a page. The page waits for it, so that nothing is pushed down by a
- * warning that comes late; a node that does not answer holds nothing up.
+ * Shows node warnings above the page content. Rendering waits for the warnings so that they do not shift the
+ * layout later. Failed requests are not retried, so an unreachable node does not block the page.
  */
 export function WithNodeWarnings({ nodes, children }: { nodes: readonly string[]; children: ReactNode }) {
   const answers = useQueries({
@@ -41,7 +41,7 @@ export function WithNodeWarnings({ nodes, children }: { nodes: readonly string[]
   );
 }
 
-/** One warning, with the button that mends it where there is one. */
+/** A single warning, with a link to fix the problem if one is available. */
 function NodeWarning({ node, named, warning }: { node: string; named: boolean; warning: Warning }) {
   const t = useT();
   const navigate = useNavigate();

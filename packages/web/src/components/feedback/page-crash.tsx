@@ -3,7 +3,10 @@ import { useRouteError } from 'react-router';
 import { useT } from '../../i18n/index.ts';
 import { ErrorNotice } from './error-notice.tsx';
 
-/** A page that broke (a fault of ours, or a build that was replaced while the page was open). */
+/**
+ * Error page shown when a route throws, either because of a bug or because the build was replaced while the
+ * page was open.
+ */
 export function PageCrash() {
   const t = useT();
   const error = useRouteError();

@@ -14,7 +14,7 @@ import { WarningText } from './task-state.tsx';
 const mostShown = 6;
 const dayInSeconds = 86_400;
 
-/** Tasks of the last day that failed or warned, with the way to their logs. */
+/** Lists tasks from the last 24 hours that failed or had warnings, with links to their logs. */
 export function RecentFailures({ node }: { node?: string }) {
   const t = useT();
   const now = useNow();

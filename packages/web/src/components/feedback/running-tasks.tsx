@@ -9,12 +9,12 @@ import { useT } from '../../i18n/index.ts';
 import { describeTask } from '../../util/task-text.ts';
 import { TaskState } from './task-state.tsx';
 
-/** Tasks of a guest that run now, with their progress and a way to stop them. */
+/** Shows a guest's running tasks with their progress and a stop button. */
 export function RunningTasks({ tasks }: { tasks: readonly Task[] }) {
   return tasks.map((task) => <RunningTask key={task.upid} task={task} />);
 }
 
-/** Tasks of these types that work on the guest now. */
+/** Returns the guest's running tasks of the given types. */
 export function useTasksOf(vmid: number, types: ReadonlySet<string>): Task[] {
   return useRunningTasks(vmid).filter((task) => types.has(task.type));
 }

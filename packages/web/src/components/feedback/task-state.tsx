@@ -12,7 +12,7 @@ import { Measure } from '../charts/measure.tsx';
 type Shown = Pick<Task, 'endtime' | 'status' | 'progress' | 'note' | 'texts'> &
   Partial<Pick<Task, 'upid' | 'node'>>;
 
-/** How a task stands: a badge, and beside it its progress or why it failed. */
+/** Shows a task's status badge, followed by its progress or failure reason. */
 export function TaskState({ task }: { task: Shown }) {
   const t = useT();
   switch (outcome(task)) {
@@ -68,7 +68,7 @@ function RunningState({ task }: { task: Shown }) {
   );
 }
 
-/** The first warning of an ended task; only its log has it. */
+/** Shows the first warning of a finished task. The text has to be fetched from the task log. */
 export function WarningText({ task: { upid, node } }: { task: Pick<Task, 'upid' | 'node'> }) {
   const { data } = useCall(
     taskLog,

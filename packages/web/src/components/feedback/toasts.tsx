@@ -1,6 +1,6 @@
 /**
- * Notifications. Each goes by itself: successes soon, failures after 15 seconds. Failures stay listed in the task bar,
- * those of tasks with the tasks and the others as notices.
+ * Toast notifications. Toasts dismiss themselves: successes after a few seconds and failures after 15
+ * seconds. Failures remain visible in the task bar, either as failed tasks or as notices.
  */
 import { useSyncExternalStore } from 'react';
 import { translate, useT } from '../../i18n/index.ts';
@@ -15,7 +15,7 @@ export interface Toast {
   readonly link?: { readonly text: string; readonly onClick: () => void };
 }
 
-/** A failure that no task has in its list. */
+/** A failure that is not associated with a task. */
 export interface Notice {
   readonly id: number;
   /** Seconds since the epoch. */
@@ -63,7 +63,7 @@ export function toast(message: Omit<Toast, 'id'>): void {
   setTimeout(() => dismissToast(id), lastingMs[message.variant]);
 }
 
-/** A failure of what the user just asked for: what failed, why, and what to do. */
+/** Shows a toast for a failed user action, with the reason and any advice, and records it as a notice. */
 export function toastError(title: string, error: unknown): void {
   const { text, advice } = describeError(error, translate);
   const body = [text, advice].filter(Boolean).join('\n');

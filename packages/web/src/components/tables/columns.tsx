@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 
-/** The main part of a page with a narrower column beside it; one below the other where there is no room. */
+/** A main column with a narrower side column. The columns are stacked on narrow screens. */
 export function Columns({ side, children }: { side: ReactNode; children: ReactNode }) {
   return (
     <div className="ry-columns">

@@ -1,6 +1,6 @@
 /**
- * A table that filters, sorts and stays fast with 10,000 rows: only the rows in view are in the page. Plain table markup,
- * so that screen readers and copy and paste work as everywhere.
+ * A table with filtering and sorting. It renders only the visible rows, so it stays fast with 10,000 rows. It
+ * uses plain table markup so that screen readers and copy and paste work normally.
  */
 import { Button, SearchInput } from '@patternfly/react-core';
 import { useVirtualizer } from '@tanstack/react-virtual';
@@ -12,27 +12,27 @@ export interface Column<T> {
   readonly key: string;
   readonly title: string;
   readonly render: (row: T) => ReactNode;
-  /** What to sort by; a column without it cannot be sorted. */
+  /** Returns the sort key of a row. The column is not sortable if this is omitted. */
   readonly sort?: (row: T) => string | number | undefined;
-  /** Numbers stand at the right end, so that their digits align. */
+  /** Right-aligns the column so that digits line up. */
   readonly numeric?: boolean;
-  /** Width in CSS; the rest is shared. */
+  /** CSS width. Columns without a width share the remaining space. */
   readonly width?: string;
-  /** Left out on narrow screens. */
+  /** Hides the column on narrow screens. */
   readonly wide?: boolean;
-  /** Shown on large screens only. */
+  /** Shows the column only on large screens. */
   readonly large?: boolean;
 }
 
-/** Rows that can be chosen, and what can then be done with all of them. */
+/** Row selection and bulk actions. */
 export interface Selection<T> {
   readonly isSelectable: (row: T) => boolean;
   readonly labelOf: (row: T) => string;
-  /** Buttons for the chosen rows; `clear` ends the choice. */
+  /** Renders the buttons for the selected rows. `clear` resets the selection. */
   readonly actions: (rows: readonly T[], clear: () => void) => ReactNode;
 }
 
-/** What can be done with one row: behind three dots at its end, and where one clicks with the right button. */
+/** Actions for a single row, shown in its three-dot menu and its context menu. */
 export interface RowActions<T> {
   readonly nameOf: (row: T) => string;
   readonly entries: (row: T) => readonly MenuEntry[];
@@ -43,21 +43,21 @@ export interface DataTableProps<T> {
   readonly columns: readonly Column<T>[];
   readonly rows: readonly T[];
   readonly rowKey: (row: T) => string;
-  /** Texts that the filter looks at; without it there is no filter. */
+  /** Returns the values that the filter searches. The table has no filter if this is omitted. */
   readonly filterBy?: (row: T) => readonly (string | number | undefined)[];
   readonly initialSort?: { readonly key: string; readonly descending?: boolean };
-  /** Stands beside the filter: buttons, choices. */
+  /** Buttons and other controls shown next to the filter. */
   readonly actions?: ReactNode;
-  /** Shown when there is no row at all; teaches the first step. */
+  /** Shown when the table has no rows. It should tell the user how to get started. */
   readonly empty: ReactNode;
   readonly rowClass?: (row: T) => string | undefined;
-  /** As high as its rows, up to a limit, instead of filling the page. */
+  /** Sizes the table to its rows, up to a maximum height, instead of filling the page. */
   readonly inline?: boolean;
   readonly selection?: Selection<T>;
   readonly menu?: RowActions<T>;
 }
 
-/** Keep in step with --ry-row in styles/tokens.css. */
+/** Keep in sync with --ry-row in styles/tokens.css. */
 const rowHeight = 36;
 
 export function compareValues(
@@ -233,7 +233,7 @@ function TableBody<T>(props: BodyProps<T>) {
             return (
               <tr
                 key={item.key}
-                // On a phone rows have as many lines as they need.
+                // Measure each row, because row heights vary on phones.
                 ref={virtual.measureElement}
                 data-index={item.index}
                 aria-rowindex={item.index + 2}
@@ -300,7 +300,7 @@ function toggled(chosen: ReadonlySet<string>, key: string): ReadonlySet<string> 
   return next;
 }
 
-/** Chooses every row that the filter leaves, or none. */
+/** Checkbox that selects or deselects all rows that match the filter. */
 function ChooseAll(props: {
   keys: readonly string[];
   chosen: ReadonlySet<string>;

@@ -32,7 +32,10 @@ const filterBy = (t: Translate) => (row: Resource) => [
 
 const memoryShare = (row: Resource) => (row.maxmem ? (row.mem ?? 0) / row.maxmem : undefined);
 
-/** Usage of what runs; nothing for storages and for guests that are stopped. */
+/**
+ * Shows the CPU or memory usage of a running guest or online node. Shows a dash for storages and stopped
+ * guests.
+ */
 function Usage(props: { row: Resource; of: 'cpu' | 'mem'; share: number | undefined; label: string }) {
   const { row, of, share, label } = props;
   const idle = row.type === 'storage' || ['stopped', 'offline', 'unknown'].includes(row.status ?? 'unknown');
@@ -140,10 +143,10 @@ function useColumns(hideNode: boolean): Column<Resource>[] {
 
 const dash = <span className="ry-subtle">–</span>;
 
-/** Actions that make sense for many guests at once. */
+/** Power actions that can be applied to several guests at once. */
 const bulkActions: readonly PowerAction[] = ['start', 'shutdown', 'reboot', 'stop'];
 
-/** Menus of single guests, and the buttons for many. */
+/** Returns the row menu and the bulk actions for guest tables. */
 export function useGuestActions(): { selection: Selection<Resource>; menu: RowActions<Resource> } {
   const t = useT();
   const can = useCan();
@@ -173,7 +176,7 @@ export function useGuestActions(): { selection: Selection<Resource>; menu: RowAc
   };
 }
 
-/** Guests, nodes and storages in one table. */
+/** A table of guests, nodes and storages. */
 export function ResourceTable(props: {
   rows: readonly Resource[];
   label: string;

@@ -16,15 +16,18 @@ import { createPortal } from 'react-dom';
 export interface MenuEntry {
   readonly key: string;
   readonly label: string;
-  /** Why it cannot be done now; undefined when it can. */
+  /** Reason why the entry is disabled, or undefined if it is enabled. */
   readonly reason?: string | undefined;
   readonly danger?: boolean;
-  /** True: a line stands above it. */
+  /** Shows a divider above the entry. */
   readonly divided?: boolean;
   readonly onClick: () => void;
 }
 
-/** What else can be done with a row, behind three dots. The entries are made when it opens. */
+/**
+ * Three-dot menu with additional row actions. If `entries` is a function, it is only called while the menu is
+ * open.
+ */
 export function RowMenu(props: {
   label: string;
   entries: readonly MenuEntry[] | (() => readonly MenuEntry[]);
@@ -32,7 +35,8 @@ export function RowMenu(props: {
   const { label, entries } = props;
   const [open, setOpen] = useState(false);
   const id = useId();
-  // A dialog that an entry opens gives the focus back to what had it: the menu's button, as the entry is gone by then.
+  // Move the focus to the menu button. A dialog restores the previous focus when it closes, and the menu item
+  // no longer exists by then.
   const close = () => {
     setOpen(false);
     document.getElementById(id)?.focus();
@@ -64,7 +68,7 @@ export function RowMenu(props: {
   );
 }
 
-/** Entries of a dropdown; those that cannot be used now say why. */
+/** Renders dropdown entries. Disabled entries show their reason. */
 export function MenuEntries(props: { entries: readonly MenuEntry[]; onChosen: () => void }) {
   return (
     <DropdownList>
@@ -88,13 +92,13 @@ export function MenuEntries(props: { entries: readonly MenuEntry[]; onChosen: ()
   );
 }
 
-/** Where a context menu was asked for, in pixels of the window. */
+/** Position of a context menu, in viewport pixels. */
 export interface MenuPlace {
   readonly x: number;
   readonly y: number;
 }
 
-/** The same entries where the pointer is. What cannot be done now is left out. */
+/** Shows menu entries at the pointer position, omitting disabled ones. */
 export function ContextMenu(props: {
   label: string;
   at: MenuPlace;
@@ -126,7 +130,7 @@ export function ContextMenu(props: {
     };
   }, [onClose]);
   const possible = props.entries.filter((one) => one.reason === undefined);
-  // Of a locked guest nothing may be possible: then the menu says why.
+  // If all entries are disabled, as for a locked guest, show them with their reasons.
   const shown = possible.length > 0 ? possible : props.entries;
   return createPortal(
     <div ref={box} className="ry-context-menu" style={{ left: place.x, top: place.y }}>

@@ -3,7 +3,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { Measure } from '../charts/measure.tsx';
 import { Sparkline } from '../charts/sparkline.tsx';
 
-/** What a running guest uses now, with the last hour beside it. */
+/** Shows a running guest's current usage with a sparkline of the last hour. */
 export function TrendCell(props: { vmid: number; of: 'cpu' | 'mem'; share: number | undefined }) {
   const { vmid, of, share } = props;
   const format = useFormat();
@@ -18,7 +18,7 @@ export function TrendCell(props: { vmid: number; of: 'cpu' | 'mem'; share: numbe
   );
 }
 
-/** The same place without a value: the guest is stopped. */
+/** Placeholder that replaces `TrendCell` for a stopped guest. */
 export const noTrend = (
   <span className="ry-spark-cell">
     <span className="ry-number ry-subtle">–</span>

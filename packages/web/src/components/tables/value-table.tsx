@@ -1,4 +1,4 @@
-/** Tables of names, values and what can be done with them; on a phone the value stands below the name. */
+/** A table of names, values and actions. On phones, each value is shown below its name. */
 import { Button } from '@patternfly/react-core';
 import type { CSSProperties, ReactNode } from 'react';
 import { useT } from '../../i18n/index.ts';
@@ -11,7 +11,7 @@ export function ValueTable(props: {
   value: string;
   className?: string;
   nameClass?: string;
-  /** Rows: `ValueRow`. */
+  /** `ValueRow` elements. */
   children: ReactNode;
 }) {
   const t = useT();
@@ -40,13 +40,13 @@ export function ValueRow(props: {
   name: ReactNode;
   children: ReactNode;
   actions?: ReactNode;
-  /** True: something of it waits for the next start. */
+  /** Whether the row has a change that is pending until the next start. */
   pending?: boolean;
-  /** Takes the pending change back; stands below the value. */
+  /** Button below the value that reverts the pending change. */
   revert?: { readonly device: string; readonly disabled?: boolean; readonly onClick: () => void } | undefined;
   className?: string | undefined;
   style?: CSSProperties;
-  /** Opens what the row's main button opens: the whole row then does so by a click. */
+  /** Makes the whole row clickable. It should do the same as the row's main button. */
   onOpen?: (() => void) | undefined;
 }) {
   const t = useT();
@@ -57,13 +57,13 @@ export function ValueRow(props: {
     props.className,
   ].filter(Boolean);
   return (
-    // Keyboards and screen readers have the button in the row.
+    // Keyboard and screen reader users use the button in the row instead of the row click.
     <tr
       className={className.join(' ') || undefined}
       style={props.style}
       onClick={(event) => {
         const isOwn = (event.target as Element).closest('a, button, input, label, [role=menu]');
-        // Text that is being selected must not open a form.
+        // Selecting text must not open the form.
         if (onOpen && !isOwn && window.getSelection()?.toString() === '') onOpen();
       }}
     >
@@ -88,7 +88,7 @@ export function ValueRow(props: {
   );
 }
 
-/** A heading above the rows that belong together. */
+/** A heading for a group of rows. */
 export function ValueGroup({ title }: { title: string }) {
   return (
     <tr className="ry-group-row">
@@ -99,7 +99,7 @@ export function ValueGroup({ title }: { title: string }) {
   );
 }
 
-/** A button of a row; `label` says to screen readers what of it means which row. */
+/** A row action button. `label` tells screen readers which row the action applies to. */
 export function RowButton(props: { text: string; label: string; disabled?: boolean; onClick: () => void }) {
   return (
     <Button
@@ -115,15 +115,18 @@ export function RowButton(props: { text: string; label: string; disabled?: boole
   );
 }
 
-/** What is and what will be: the old value struck out, the new one below, both said in words too. */
+/**
+ * Shows a pending change as the old value struck through with the new value below it. Both have hidden labels
+ * for screen readers.
+ */
 export function Change(props: {
-  /** Undefined when there is nothing before. */
+  /** Undefined if there is no current value. */
   before: ReactNode | undefined;
   after: ReactNode;
-  /** Words for screen readers: `Now`, `After the next start`. */
+  /** Screen reader labels, such as `Now` and `After the next start`. */
   beforeLabel: string;
   afterLabel: string;
-  /** Why it is not so yet. */
+  /** Reasons why the change has not been applied yet. */
   reasons?: readonly string[] | undefined;
 }) {
   return (

@@ -13,7 +13,7 @@ type Distribution = 'debian' | 'ubuntu';
 
 const examples: Readonly<Record<Distribution, string>> = { debian: 'trixie', ubuntu: 'noble' };
 
-/** Builds a template from the packages of Debian or Ubuntu: there is always one, without a catalogue. */
+/** Builds a template from Debian or Ubuntu packages, which works without a catalog. */
 export default function BuildDialog({ node, storages, header, onClose, onDone }: TemplateDialogProps) {
   const t = useT();
   const [distribution, setDistribution] = useState<Distribution>('debian');

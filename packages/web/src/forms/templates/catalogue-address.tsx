@@ -8,7 +8,10 @@ import { useT } from '../../i18n/index.ts';
 import { TextField } from '../fields.tsx';
 import { FormError } from '../form-dialog.tsx';
 
-/** Where the catalogue of the datacenter is; open when the one that is set does not answer. */
+/**
+ * Settings for the datacenter's template catalog URL. Expands automatically if the configured catalog is
+ * unreachable.
+ */
 export function CatalogueAddress({ wrong }: { wrong: boolean }) {
   const t = useT();
   const { data: options } = useCall(clusterOptionsGet, {});
@@ -30,7 +33,7 @@ interface Address {
   readonly keyring: string;
 }
 
-/** The option as the API gives it: a property string, or its fields. */
+/** Parses the catalog option, which the API returns as either a property string or an object. */
 function readCatalogue(option: unknown): Address {
   if (typeof option === 'object' && option !== null) {
     const { url = '', keyring = '' } = option as Partial<Record<keyof Address, unknown>>;

@@ -23,16 +23,18 @@ import { CatalogueTable, type OfferedTemplate } from './catalogue-table.tsx';
 
 export interface TemplateDialogProps {
   readonly node: string;
-  /** Storages that take templates; the first is chosen. */
+  /** Storages that accept templates. The first is preselected. */
   readonly storages: readonly string[];
   readonly onClose: () => void;
-  /** The choice between the ways to a template; it stands above each. */
+  /** Switch between the template sources, shown at the top of each dialog. */
   readonly header: ReactNode;
-  /** Called with the volume id of a template that was chosen or has come; the dialog closes then. */
+  /** Called with the volume ID of the selected or downloaded template. The dialog then closes. */
   readonly onDone?: (volid: string) => void;
 }
 
-/** Templates that the catalogue offers: what they are, which are here already, and the way to get them here. */
+/**
+ * Lists the templates in the catalog, marks those already on the storage, and lets the user download others.
+ */
 export default function CatalogueDialog({ node, storages, header, onClose, onDone }: TemplateDialogProps) {
   const t = useT();
   const [storage, setStorage] = useState(storages[0] ?? '');
@@ -130,14 +132,17 @@ export default function CatalogueDialog({ node, storages, header, onClose, onDon
   );
 }
 
-/** Downloads of this dialog that run: each is a task of the node, which goes on when the dialog is closed. */
+/**
+ * Tracks the downloads started from this dialog. Each is a node task that continues after the dialog is
+ * closed.
+ */
 function useDownloads(node: string, storage: string) {
   const tasks = useTasks();
   const [upids, setUpids] = useState<Readonly<Record<string, string>>>({});
   return {
     taskOf: (template: string) =>
       tasks.find((one) => one.upid === upids[template] && one.endtime === undefined),
-    /** Resolves when the template is here. */
+    /** Starts a download and resolves when it has finished. */
     start: async (template: string) => {
       const upid = await api.call(templateDownload, { node, storage, template });
       setUpids((before) => ({ ...before, [template]: upid }));

@@ -12,10 +12,12 @@ export type OfferedTemplate = ResultOf<typeof templateCatalogue>[number];
 
 const about = (one: OfferedTemplate): string => localized(textIn(one, 'headline') ?? '');
 
-/** What is on offer, by section and words; a name opens what the catalogue says about it. */
+/**
+ * Table of catalog templates, filterable by section and text. Clicking a name shows the template's details.
+ */
 export function CatalogueTable(props: {
   rows: readonly OfferedTemplate[];
-  /** How a template stands here; undefined: it can be downloaded. */
+  /** Renders the template's status. If it returns undefined, a download button is shown instead. */
   stateOf: (template: OfferedTemplate) => ReactNode;
   onDownload: (template: OfferedTemplate) => void;
 }) {

@@ -12,7 +12,10 @@ import { FormDialog } from '../form-dialog.tsx';
 import type { TemplateDialogProps } from './catalogue-dialog.tsx';
 import { archiveName, orderedTags, parseReference } from './oci-reference.ts';
 
-/** An image of a registry becomes a template: which repository, which tag, then the node fetches it as a task. */
+/**
+ * Creates a template from an OCI image. The user enters the repository and tag, and the node pulls the image
+ * in a task.
+ */
 export default function OciDialog({ node, storages, header, onClose, onDone }: TemplateDialogProps) {
   const t = useT();
   const [storage, setStorage] = useState(storages[0] ?? '');
@@ -74,7 +77,7 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
       />
       {askError ? <ErrorNotice title={t('oci.tagsFailed')} error={askError} /> : null}
       <div className="ry-inline-action">
-        {/* Enter asks first, and pulls once the tags are there. */}
+        {/* Enter first fetches the tags. Once they are loaded, Enter pulls the image. */}
         <Button
           type={tags ? 'button' : 'submit'}
           variant="secondary"

@@ -10,7 +10,7 @@ it('takes references as people paste them', () => {
     repository: 'registry.example.com/team/app',
     tag: '',
   });
-  // A port is no tag.
+  // The port must not be mistaken for a tag.
   expect(parseReference('localhost:5000/app').tag).toBe('');
   expect(parseReference(`app:1@sha256:${'0'.repeat(64)}`)).toEqual({ repository: 'app', tag: '1' });
 });

@@ -1,12 +1,18 @@
-/** References of images in OCI registries, as people paste them. */
+/** Parses OCI image references in the forms that users paste. */
 
-/** `registry.example.com:5000/team/app` and `1.0`; '' where nothing is said. */
+/**
+ * An image reference, such as repository `registry.example.com:5000/team/app` with tag `1.0`. A missing part
+ * is ''.
+ */
 export interface OciReference {
   readonly repository: string;
   readonly tag: string;
 }
 
-/** Takes `docker pull` and addresses of web pages apart as well: what stands in front of the registry is dropped. */
+/**
+ * Parses an image reference. Also accepts a `docker pull` command or a URL, by dropping everything before the
+ * registry name.
+ */
 export function parseReference(text: string): OciReference {
   const plain = text
     .trim()
@@ -23,12 +29,12 @@ export function parseReference(text: string): OciReference {
   };
 }
 
-/** The file that an image is kept as: `app_1.0.tar`. */
+/** Returns the file name under which the image is stored, such as `app_1.0.tar`. */
 export function archiveName({ repository, tag }: OciReference): string {
   return `${repository.slice(repository.lastIndexOf('/') + 1)}_${tag}.tar`;
 }
 
-/** `latest` first, then what looks newest. */
+/** Sorts `latest` first, then the other tags in descending version order. */
 export function orderedTags(tags: readonly string[]): string[] {
   const collator = new Intl.Collator('en', { numeric: true });
   return [...tags].sort((a, b) => Number(b === 'latest') - Number(a === 'latest') || collator.compare(b, a));

@@ -9,7 +9,7 @@ import OciDialog from './oci-dialog.tsx';
 
 type Source = 'build' | 'catalogue' | 'oci' | 'upload';
 
-/** Ways to a container template. The catalogue is never empty: every node offers some by itself. */
+/** Sources of container templates. The catalog is never empty, because every node has built-in entries. */
 const sources: readonly (readonly [source: Source, title: PlainKey, reachesOut: boolean])[] = [
   ['catalogue', 'newct.catalogue', false],
   ['oci', 'templates.sourceOci', true],
@@ -19,7 +19,7 @@ const sources: readonly (readonly [source: Source, title: PlainKey, reachesOut: 
 
 const dialogs = { build: BuildDialog, oci: OciDialog, catalogue: CatalogueDialog } as const;
 
-/** Adds a container template, from wherever it comes. */
+/** Dialog for adding a container template from any source. */
 export default function TemplateDialog(props: Omit<TemplateDialogProps, 'header'>) {
   const t = useT();
   const offered = sources.filter(([, , reachesOut]) => !reachesOut || may('nodes', 'Sys.AccessNetwork'));

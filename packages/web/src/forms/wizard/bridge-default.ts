@@ -2,7 +2,7 @@ import { useEffect } from 'react';
 import { useBridges } from '../bridge-field.tsx';
 import type { GuestDraft } from './wizard-state.ts';
 
-/** Takes the node's first bridge as long as nobody chose one. */
+/** Connects the draft's NICs to the node's first bridge until the user picks a bridge. */
 export function useFirstBridge<N extends { readonly bridge: string }>(wizard: {
   readonly draft: GuestDraft & { readonly nics: readonly N[] };
   readonly change: (part: { nics: readonly N[] }) => void;

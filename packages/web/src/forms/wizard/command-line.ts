@@ -1,4 +1,6 @@
-/** `qm create 100 --name web-1 …`: the call that makes a guest as a command of its own family. */
+/**
+ * Formats the create call as the equivalent `qm` or `pct` command, such as `qm create 100 --name web-1 …`.
+ */
 export function commandLine(program: 'qm' | 'pct', params: Readonly<Record<string, string>>): string {
   const { node: _, vmid = '', ostemplate, ...rest } = params;
   const options = Object.entries(rest).map(([key, value]) => `--${key} ${quote(value)}`);

@@ -1,4 +1,7 @@
-/** What the last step of both wizards has besides the facts: what stands in the way, the start, the same call elsewhere. */
+/**
+ * Components shared by the confirm step of both wizards: the dry-run check, the start option, and the
+ * equivalent command and API request.
+ */
 import { ExpandableSection, Spinner } from '@patternfly/react-core';
 import type { Method } from '@ryokan/api/method.ts';
 import { useQuery } from '@tanstack/react-query';
@@ -15,7 +18,7 @@ import type { GuestDraft, GuestModel } from './wizard-state.ts';
 
 type Params = Readonly<Record<string, string>>;
 
-/** The part of the API's answer to `dry-run=1` that is shown. */
+/** The fields of the `dry-run=1` response that the UI shows. */
 interface DryRun {
   readonly accepted: 0 | 1;
   readonly blocked: readonly {
@@ -27,12 +30,15 @@ interface DryRun {
 
 const isSecret = (method: Method, key: string): boolean => method.params.properties[key]?.secret === true;
 
-/** Parameters as they may be shown and kept: without secrets. */
+/** Returns the parameters without secrets, so that they are safe to display and cache. */
 export function shownParams(method: Method, params: Params): Params {
   return Object.fromEntries(Object.entries(params).filter(([key]) => !isSecret(method, key)));
 }
 
-/** Start after creation: the last question, since it is about what comes then. */
+/**
+ * The "start after creation" checkbox. It comes last because it concerns what happens after the guest is
+ * created.
+ */
 export function StartField({ wizard }: { wizard: GuestWizard }) {
   const t = useT();
   const { draft, change } = wizard;
@@ -47,7 +53,7 @@ export function StartField({ wizard }: { wizard: GuestWizard }) {
   );
 }
 
-/** Asks the API what would block the call, without making it. */
+/** Runs the create call as a dry run and shows any errors that would block it. */
 export function Obstacles<D extends GuestDraft, S extends string>({ model }: { model: GuestModel<D, S> }) {
   const t = useT();
   const { draft, creating, problems } = useContext(model.context);
@@ -55,7 +61,7 @@ export function Obstacles<D extends GuestDraft, S extends string>({ model }: { m
   const params = shownParams(model.method, model.createParams(draft));
   const known = Object.keys(problems).length > 0;
   const { data, error, refetch } = useQuery({
-    // As text: events about a guest of this number are none about the answer.
+    // Serialize the parameters so that events for a guest with the same VMID do not invalidate this query.
     queryKey: ['dry-run', id, JSON.stringify(params)],
     queryFn: ({ signal }) => api.request<DryRun>(verb, path, { ...params, 'dry-run': '1' }, { signal }),
     enabled: !creating && !known,
@@ -92,7 +98,7 @@ export function Obstacles<D extends GuestDraft, S extends string>({ model }: { m
   );
 }
 
-/** The call as a command and as a request, to be copied. Passwords are left out. */
+/** Shows the equivalent CLI command and API request for copying. Passwords are omitted. */
 export function SameElsewhere(props: { method: Method; params: Params; command: string }) {
   const t = useT();
   const { method, params } = props;

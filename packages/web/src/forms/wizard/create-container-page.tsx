@@ -37,14 +37,14 @@ export default function CreateContainerPage() {
   );
 }
 
-/** `?node=pve1&template=local:vztmpl/debian.tar.zst` of a link that leads here. */
+/** Reads initial values from a query string such as `?node=pve1&template=local:vztmpl/debian.tar.zst`. */
 function fromAddress(search: URLSearchParams): Partial<ContainerDraft> {
   const node = search.get('node');
   const template = search.get('template');
   return { ...(node ? { node } : {}), ...(template ? { template } : {}) };
 }
 
-/** Bridge, storage and template, as soon as the server has told what there is. */
+/** Fills in the default bridge, storage and template once the available choices have loaded. */
 function Defaults() {
   const wizard = useContainer();
   const { draft, change } = wizard;

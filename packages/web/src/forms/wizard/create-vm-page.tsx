@@ -41,13 +41,13 @@ export default function CreateVmPage() {
   );
 }
 
-/** `?node=pve1` of a link that leads here. */
+/** Reads the initial node from a query string such as `?node=pve1`. */
 function nodeOf(search: URLSearchParams): { node?: string } {
   const node = search.get('node');
   return node ? { node } : {};
 }
 
-/** Bridge, storage and medium, as soon as the server has told what there is. */
+/** Fills in the default bridge, storage and ISO image once the available choices have loaded. */
 function Defaults() {
   useFirstBridge(useWizard());
   useFirstStorage();

@@ -6,14 +6,17 @@ import { useT } from '../../i18n/index.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../fields.tsx';
 import { type GuestDraft, type Problems, problemText } from './wizard-state.ts';
 
-/** The part of a wizard that shared steps see. */
+/** The subset of the wizard state that shared steps use. */
 export interface GuestWizard {
   readonly draft: GuestDraft;
   readonly change: (part: Partial<GuestDraft>) => void;
   readonly problems: Problems;
 }
 
-/** Where the guest is and what it is called; `children`: its name and what else belongs beside it. */
+/**
+ * Fields common to both guest types: node, VMID, tags, pool and start on boot. `children` holds the name
+ * field and any related fields.
+ */
 export function GeneralFields({ wizard, children }: { wizard: GuestWizard; children: ReactNode }) {
   const t = useT();
   const { draft, change, problems } = wizard;

@@ -5,7 +5,7 @@ import { NumberField } from '../fields.tsx';
 import type { GuestWizard } from './general-fields.tsx';
 import { problemText } from './wizard-state.ts';
 
-/** The guest's memory beside what its node has. */
+/** Memory size field, with the node's total memory shown for comparison. */
 export function MemoryField({ wizard }: { wizard: GuestWizard }) {
   const t = useT();
   const format = useFormat();

@@ -5,7 +5,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { SelectField } from '../fields.tsx';
 import { useWizard } from './vm/vm-model.ts';
 
-/** A storage that takes disks of this kind, with its free space; the first one is chosen when there is no choice yet. */
+/** Selects a storage for the given content type and shows its free space. Defaults to the first storage. */
 export function StorageField(props: {
   id: string;
   label: string;
@@ -46,7 +46,7 @@ export function StorageField(props: {
   );
 }
 
-/** Gives disks without a storage the node's first one, also when their step is never opened. */
+/** Assigns the node's first storage to disks that have none, even if the user never opens the disks step. */
 export function useFirstStorage(): void {
   const { draft, change } = useWizard();
   const { storages } = useStorages(draft.node, 'images');

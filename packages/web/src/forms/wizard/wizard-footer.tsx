@@ -14,7 +14,7 @@ import { type GuestDraft, type GuestModel, type Problems, saveDraft } from './wi
 interface Props<D extends GuestDraft, S extends string> {
   readonly model: GuestModel<D, S>;
   readonly steps: readonly S[];
-  /** The one that is open: one of `steps`, or `confirm`. */
+  /** The current step, which is one of `steps` or `confirm`. */
   readonly step: string;
   readonly onGo: (step: string) => void;
   readonly problems: Problems;
@@ -28,7 +28,10 @@ type Creation =
   | { readonly phase: 'busy'; readonly upid?: string }
   | { readonly phase: 'failed'; readonly error: unknown; readonly upid?: string };
 
-/** Back, Next, Create. A step with a problem is not left by Next: the problem is shown instead. */
+/**
+ * The Back, Next and Create buttons. If the current step has an error, Next shows the error instead of
+ * advancing.
+ */
 export function WizardFooter<D extends GuestDraft, S extends string>(props: Props<D, S>) {
   const { model, steps, step, problems, onLeave, onGo } = props;
   const t = useT();
@@ -89,7 +92,7 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
             <Button onClick={next} isDisabled={busy}>
               {t('wizard.next')}
             </Button>
-            {/* The second step has the one choice that has no default: system or template. */}
+            {/* Hidden on the first step, because the second step has the only choice without a default (the OS or template). */}
             {index > 0 ? (
               <Button variant="secondary" onClick={() => void create()} isDisabled={busy}>
                 {t('wizard.createWithDefaults')}
@@ -105,12 +108,12 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
   );
 }
 
-/** The first field of the step with a problem, as soon as it is marked: it may stand below what one sees. */
+/** Focuses the first invalid field after the next render, because it may be scrolled out of view. */
 function focusProblem(): void {
   setTimeout(() => document.querySelector<HTMLElement>('.ry-wizard-form [aria-invalid="true"]')?.focus());
 }
 
-/** How the creation goes: its task with progress, or why it failed. */
+/** Shows the progress of the create task, or the error if it failed. */
 function Result({ creation, kind }: { creation: Creation; kind: 'qemu' | 'lxc' }) {
   const t = useT();
   const tasks = useTasks();

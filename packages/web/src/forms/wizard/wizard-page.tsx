@@ -27,25 +27,27 @@ export interface StepOfWizard<S extends string> {
 interface Props<D extends GuestDraft, S extends string> {
   readonly model: GuestModel<D, S>;
   readonly title: string;
-  /** All but the last one, on which everything is confirmed. */
+  /** All steps except the final confirm step. */
   readonly steps: readonly StepOfWizard<S>[];
   readonly confirm: ReactNode;
-  /** What the guest will be, as far as it is known: beside every step. */
+  /** Summary of the guest as configured so far, shown next to each step. */
   readonly summary: ReactNode;
-  /** Fills in what has a good default once the server has told. */
+  /** Element that fills in defaults once the server data has loaded. */
   readonly defaults: ReactNode;
-  /** What the address of the page says about the guest. */
+  /** Reads initial draft values from the URL's query string. */
   readonly fromAddress: (search: URLSearchParams) => Partial<D>;
   readonly links?: (draft: D) => ReactNode;
 }
 
-/** Creating a guest, step by step. What was typed stays in the session until the guest is there. */
+/**
+ * Step-by-step wizard for creating a guest. The draft is saved in sessionStorage until the guest is created.
+ */
 export function WizardPage<D extends GuestDraft, S extends string>(props: Props<D, S>) {
   const { model, title, steps } = props;
   const t = useT();
   const [search] = useSearchParams();
   const [restored, setRestored] = useState(() => loadDraft(model) !== undefined);
-  /** What is filled in by itself is not worth keeping. */
+  /** Whether the user has edited anything. A draft that contains only defaults is not saved. */
   const [typed, setTyped] = useState(restored);
   const [draft, setDraft] = useState<D>(() => ({
     ...(loadDraft(model) ?? model.empty),
@@ -69,7 +71,8 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
     document.title = `${title} – Ryokan`;
   }, [title]);
   useEffect(() => saveDraft(model.kind, typed ? model.kept(draft) : undefined), [model, draft, typed]);
-  // Told at once, also on a step that nobody has left yet: nothing that is typed later would change it.
+  // These errors are shown immediately, even before the user leaves the step, because later input would not
+  // resolve them.
   const urgent = useMemo<Problems>(
     () => ({ ...(taken && draft.vmidChosen ? { vmid: vmidTaken(draft.vmid) } : {}), ...refused }),
     [taken, draft.vmid, draft.vmidChosen, refused],
@@ -192,11 +195,14 @@ function useNodeSize(name: string): NodeSize {
   return useMemo(() => ({ cpus: maxcpu, memory: maxmem }), [maxcpu, maxmem]);
 }
 
-/** The fields of one step. `focused`: it follows another one, so the keyboard goes on here. */
+/**
+ * Form for one step. `focused` is set when the user comes from another step, and moves the keyboard focus
+ * here.
+ */
 function StepForm(props: {
   title: string;
   focused: boolean;
-  /** Called at each change of a field. */
+  /** Called whenever a field changes. */
   onTyped: () => void;
   children: ReactNode;
 }) {
@@ -215,7 +221,10 @@ function StepForm(props: {
   );
 }
 
-/** The first node, and a free VMID: as long as nobody has chosen one, it gives way when another guest takes it. */
+/**
+ * Fills in the first node and a free VMID. Unless the user has entered a VMID, picks a new one if another
+ * guest takes it.
+ */
 function GuestDefaults(props: {
   draft: GuestDraft;
   taken: boolean;

@@ -1,29 +1,32 @@
-/** What the wizards for VMs and containers share: their drafts, kept in the session so that leaving the page loses nothing. */
+/**
+ * State shared by the VM and container wizards. Drafts are saved in sessionStorage so that they survive
+ * leaving the page.
+ */
 import type { Method } from '@ryokan/api/method.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { type Context, createContext } from 'react';
 import { localized } from '../../i18n/messages.ts';
 
-/** What every new guest is asked for. Numbers stay the texts that were typed. */
+/** Fields common to all guest drafts. Numbers are stored as the strings that the user typed. */
 export interface GuestDraft {
   readonly node: string;
   readonly vmid: string;
-  /** False: the number is a proposal. */
+  /** Whether the user entered the VMID. If false, the VMID is only a suggestion. */
   readonly vmidChosen: boolean;
   readonly tags: string;
   readonly pool: string;
   readonly onboot: boolean;
   readonly start: boolean;
-  /** MiB. */
+  /** Memory size in MiB. */
   readonly memory: string;
-  /** False until the person chose a bridge: the first one of the node is taken then. */
+  /** Whether the user has selected a bridge. Until then, the node's first bridge is used. */
   readonly bridgeChosen: boolean;
 }
 
-/** What a node has at most; undefined for those who may not see it. */
+/** Capacity of a node. The fields are undefined if the user lacks permission to see them. */
 export interface NodeSize {
   readonly cpus?: number | undefined;
-  /** Bytes. */
+  /** Total memory in bytes. */
   readonly memory?: number | undefined;
 }
 
@@ -31,27 +34,29 @@ export type Problems = Readonly<Record<string, AnyText>>;
 
 export interface WizardValue<D> {
   readonly draft: D;
-  /** A function gets the draft as it is when its turn comes: other changes may be on their way. */
+  /** Updates the draft. Pass a function to read the latest draft when other updates may be queued. */
   readonly change: (change: Partial<D> | ((draft: D) => Partial<D>)) => void;
-  /** Problems that may be shown: those of steps that were left, and what the server refused. */
+  /** Errors to display: those on steps that the user has already left, and those returned by the server. */
   readonly problems: Problems;
-  /** The guest is being made now. */
+  /** Whether the guest is being created. */
   readonly creating: boolean;
 }
 
-/** A kind of guest: how its draft becomes the call that makes it. */
+/** Describes how the wizard validates a guest type's draft and converts it to the create call. */
 export interface GuestModel<D extends GuestDraft, S extends string> {
   readonly kind: 'qemu' | 'lxc';
   readonly method: Method;
   readonly empty: D;
   readonly context: Context<WizardValue<D>>;
-  /** Parameters of the call, in the order in which a person would name them. */
+  /** Returns the parameters of the create call, ordered for readability. */
   readonly createParams: (draft: D) => Readonly<Record<string, string>>;
-  /** Problems by parameter, or by `parameter.field`. */
+  /** Returns validation errors keyed by `parameter` or `parameter.field`. */
   readonly problemsOf: (draft: D, node: NodeSize) => Problems;
-  /** The step on which a parameter stands; what the API refuses is shown there. */
+  /**
+   * Returns the wizard step that contains a parameter. API errors for the parameter are shown on that step.
+   */
   readonly stepOf: (key: string) => S;
-  /** The draft as the browser may keep it: without secrets. */
+  /** Returns the draft without secrets, so that it is safe to store in the browser. */
   readonly kept: (draft: D) => D;
 }
 
@@ -64,7 +69,7 @@ export function wizardContext<D>(empty: D): Context<WizardValue<D>> {
   });
 }
 
-/** The problem of a parameter as a person reads it. */
+/** Returns the localized validation error for a parameter. */
 export function problemText(problems: Problems, key: string): string | undefined {
   const text = problems[key];
   return text === undefined ? undefined : localized(text);
@@ -89,6 +94,6 @@ export function saveDraft(kind: string, draft: object | undefined): void {
     if (draft) sessionStorage.setItem(storageKey(kind), JSON.stringify(draft));
     else sessionStorage.removeItem(storageKey(kind));
   } catch {
-    // Without storage the draft lasts as long as the page.
+    // If sessionStorage is unavailable, the draft is only kept in memory.
   }
 }

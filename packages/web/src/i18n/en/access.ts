@@ -1,4 +1,4 @@
-/** Users, tokens, groups, permissions. */
+/** English strings for users, tokens, groups and permissions. */
 export const access = {
   'access.add': 'Add',
   'access.addGroup': 'Add group',

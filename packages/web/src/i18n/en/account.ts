@@ -1,4 +1,4 @@
-/** Second factors, sessions, the audit log. */
+/** English strings for two-factor authentication, sessions and the audit log. */
 export const account = {
   'account.addKey': 'Add security key',
   'account.address': 'Address',

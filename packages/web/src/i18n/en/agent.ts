@@ -1,4 +1,4 @@
-/** The guest agent: what it says about the guest, and what it does in it. */
+/** English strings for guest agent information and commands. */
 export const agent = {
   'agent.absent': 'The guest agent is not responding',
   'agent.absentReason': 'Reported by the node: {{reason}}',

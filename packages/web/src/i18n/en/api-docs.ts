@@ -1,4 +1,4 @@
-/** The API reference. */
+/** English strings for the API reference. */
 export const apiDocs = {
   'apiDocs.about': 'Details',
   'apiDocs.always': 'always present',

@@ -1,4 +1,4 @@
-/** Backups of a guest, and restores. */
+/** English strings for guest backups and restores. */
 export const backups = {
   'backup.immutable': 'Immutable',
   'backup.encrypted': 'Encrypted',

@@ -1,4 +1,4 @@
-/** What cloud-init tells a guest at its start. */
+/** English strings for cloud-init settings. */
 export const cloudinit = {
   'cloudinit.addDrive': 'Add cloud-init drive',
   'cloudinit.address': 'Address/prefix',

@@ -1,4 +1,4 @@
-/** Clusters: creating, joining, members, quorum. */
+/** English strings for cluster creation, joining, members and quorum. */
 export const cluster = {
   'cluster.address': 'Address',
   'cluster.addressHelp': 'Name or IP address of any node of the cluster; add :PORT unless its port is 8006.',

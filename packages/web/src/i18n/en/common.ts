@@ -1,4 +1,4 @@
-/** Words that every page uses. */
+/** English strings shared by all pages. */
 export const common = {
   'action.cancel': 'Cancel',
   'action.clear': 'Clear',

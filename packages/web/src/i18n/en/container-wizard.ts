@@ -1,4 +1,4 @@
-/** Creating a container. */
+/** English strings for the create-container wizard. */
 export const containerWizard = {
   'newct.busy': 'Creating container…',
   'newct.catalogue': 'Template catalog',

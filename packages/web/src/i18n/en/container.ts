@@ -1,4 +1,4 @@
-/** Pages of a container. */
+/** English strings for the container pages. */
 export const container = {
   'container.absolute': 'Enter a path that starts with /.',
   'container.acl': 'ACLs',

@@ -1,4 +1,4 @@
-/** Dialogs of single devices. */
+/** English strings for the device dialogs. */
 export const devices = {
   'audio.driver': 'Backend',
   'audio.driverHelp': 'Audio is played by SPICE viewers. The console in the browser has no sound.',

@@ -1,4 +1,4 @@
-/** The firewall of a guest. */
+/** English strings for the firewall pages. */
 export const firewall = {
   'firewall.addAddress': 'Add address',
   'firewall.addAlias': 'Add alias',

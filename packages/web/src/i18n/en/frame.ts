@@ -1,4 +1,4 @@
-/** Login, masthead, tree, palette, tasks. */
+/** English strings for the login page, masthead, resource tree, command palette and tasks. */
 export const frame = {
   'apiDocs.menu': 'API reference',
   'apiDocs.title': 'API reference',

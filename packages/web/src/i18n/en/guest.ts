@@ -1,4 +1,4 @@
-/** Guests: actions, summary, consoles. */
+/** English strings for guest actions, the guest summary and consoles. */
 export const guest = {
   'console.connected': 'Connected',
   'console.connecting': 'Connecting…',

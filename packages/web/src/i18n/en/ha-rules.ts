@@ -1,4 +1,4 @@
-/** Rules and load of high availability. */
+/** English strings for HA rules and load balancing. */
 export const haRules = {
   'haRules.active': 'Active',
   'haRules.addRule': 'Add rule',

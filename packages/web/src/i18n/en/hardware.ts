@@ -1,4 +1,4 @@
-/** Devices and options of a guest. */
+/** English strings for guest hardware and options. */
 export const hardware = {
   'hardware.add': 'Add',
   'hardware.addDisk': 'Add hard disk',

@@ -1,4 +1,4 @@
-/** Editing and applying the network of a node. */
+/** English strings for editing and applying a node's network configuration. */
 export const hostNetwork = {
   'hostNetwork.add': 'Add',
   'hostNetwork.activePorts': 'Active ports: {{ports}}',

@@ -1,4 +1,4 @@
-/** Importing machines. */
+/** English strings for VM import. */
 export const importing = {
   'import.allKept': 'The entire configuration is supported.',
   'import.begin': 'Import',

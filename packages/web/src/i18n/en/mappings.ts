@@ -1,4 +1,4 @@
-/** Resource mappings of the cluster. */
+/** English strings for the cluster's resource mappings. */
 export const mappings = {
   'mappings.add': 'Add mapping',
   'mappings.another': 'Add another',

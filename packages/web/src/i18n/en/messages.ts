@@ -1,4 +1,4 @@
-/** See ../messages.ts. */
+/** User-friendly English replacements for API messages. See ../messages.ts. */
 export const messages: Readonly<Record<string, string>> = {
   'config.modified': 'The configuration was changed by someone else. Check the current values and try again.',
   'format.configurationId': 'ID that starts with a letter and has only letters, digits, - and _',

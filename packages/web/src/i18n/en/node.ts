@@ -1,4 +1,4 @@
-/** Nodes and their network. */
+/** English strings for nodes and their networks. */
 export const node = {
   'natBridge.cidr': 'IPv4/CIDR',
   'natBridge.cidrHelp': 'Leave empty to use a free private subnet.',

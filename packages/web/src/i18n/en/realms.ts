@@ -1,4 +1,4 @@
-/** Realms: directories and OpenID providers. */
+/** English strings for directory and OpenID authentication realms. */
 export const realms = {
   'realms.add': 'Add realm',
   'realms.addUntested': 'Add without testing',

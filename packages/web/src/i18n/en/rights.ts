@@ -1,4 +1,4 @@
-/** Texts of permissions: those on objects, pools, roles and privileges. */
+/** English strings for object permissions, pools, roles and privileges. */
 export const rights = {
   'priv.Datastore.Allocate': 'Create, modify and remove storages and delete volumes',
   'priv.Datastore.AllocateSpace': 'Allocate space on a storage',

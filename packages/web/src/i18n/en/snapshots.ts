@@ -1,4 +1,4 @@
-/** Snapshots, clones and templates of a guest. */
+/** English strings for guest snapshots, clones, migration and templates. */
 export const snapshots = {
   'clone.full': 'Full clone',
   'clone.fullHelp': 'Copies all disks. The clone is independent of the source.',

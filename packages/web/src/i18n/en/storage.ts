@@ -1,4 +1,4 @@
-/** Storages and what they hold. */
+/** English strings for storages and their content. */
 export const storage = {
   'content.backup': 'Backups',
   'content.date': 'Date',

@@ -1,4 +1,4 @@
-/** Definitions of storages, and the disks of a node. */
+/** English strings for storage definitions and node disks. */
 export const storages = {
   'storageHelp.btrfs':
     'A directory on Btrfs: snapshots and linked clones for virtual machines and containers.',

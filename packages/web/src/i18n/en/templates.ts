@@ -1,4 +1,4 @@
-/** Getting container templates: the catalogue and OCI registries. */
+/** English strings for obtaining container templates from the catalog and OCI registries. */
 export const templates = {
   'oci.ask': 'Query tags',
   'oci.description': 'Pulls an image from an OCI registry and stores it as a container template.',

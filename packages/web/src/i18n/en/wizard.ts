@@ -1,4 +1,4 @@
-/** Creating a guest: what the wizards share, and VMs. */
+/** English strings for the create-VM wizard and the steps that both wizards share. */
 export const wizard = {
   'wizard.accepted': 'Configuration is valid.',
   'wizard.addDisk': 'Add hard disk',

@@ -1,4 +1,4 @@
-/** ユーザー、トークン、グループ、権限。 */
+/** Japanese strings for users, tokens, groups and permissions. */
 export const access = {
   'access.add': '追加',
   'access.addGroup': 'グループを追加',

@@ -1,4 +1,4 @@
-/** 二要素認証、セッション、監査ログ。 */
+/** Japanese strings for two-factor authentication, sessions and the audit log. */
 export const account = {
   'account.addKey': 'セキュリティキーを追加',
   'account.address': 'IP アドレス',

@@ -1,4 +1,4 @@
-/** ゲストエージェント: ゲストの情報と、ゲスト内での操作。 */
+/** Japanese strings for guest agent information and commands. */
 export const agent = {
   'agent.absent': 'ゲストエージェントが応答しません',
   'agent.absentReason': 'ノードからの情報: {{reason}}',

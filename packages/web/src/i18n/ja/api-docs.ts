@@ -1,4 +1,4 @@
-/** API リファレンス。 */
+/** Japanese strings for the API reference. */
 export const apiDocs = {
   'apiDocs.about': '詳細',
   'apiDocs.always': '常に含まれる',

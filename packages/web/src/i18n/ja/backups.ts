@@ -1,4 +1,4 @@
-/** ゲストのバックアップとリストア。 */
+/** Japanese strings for guest backups and restores. */
 export const backups = {
   'backup.immutable': '変更不可',
   'backup.encrypted': '暗号化',

@@ -1,4 +1,4 @@
-/** cloud-init の設定。 */
+/** Japanese strings for cloud-init settings. */
 export const cloudinit = {
   'cloudinit.addDrive': 'cloud-init ドライブを追加',
   'cloudinit.address': 'アドレス/プレフィックス長',

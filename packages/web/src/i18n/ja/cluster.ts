@@ -1,4 +1,4 @@
-/** クラスタ: 作成、参加、ノード、クォーラム。 */
+/** Japanese strings for cluster creation, joining, members and quorum. */
 export const cluster = {
   'cluster.address': 'アドレス',
   'cluster.addressHelp':

@@ -1,4 +1,4 @@
-/** どのページでも使う言葉。 */
+/** Japanese strings shared by all pages. */
 export const common = {
   'action.cancel': 'キャンセル',
   'action.clear': 'クリア',

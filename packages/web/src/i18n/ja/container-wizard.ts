@@ -1,4 +1,4 @@
-/** コンテナの作成。 */
+/** Japanese strings for the create-container wizard. */
 export const containerWizard = {
   'newct.busy': 'コンテナを作成しています…',
   'newct.catalogue': 'テンプレートカタログ',

@@ -1,4 +1,4 @@
-/** コンテナのページ。 */
+/** Japanese strings for the container pages. */
 export const container = {
   'container.absolute': '/ で始まるパスを入力してください。',
   'container.acl': 'ACL',

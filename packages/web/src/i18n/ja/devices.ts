@@ -1,4 +1,4 @@
-/** 各デバイスのダイアログ。 */
+/** Japanese strings for the device dialogs. */
 export const devices = {
   'audio.driver': 'バックエンド',
   'audio.driverHelp': '音声は SPICE ビューアで再生されます。ブラウザのコンソールでは再生できません。',

@@ -1,4 +1,4 @@
-/** ゲストのファイアウォール。 */
+/** Japanese strings for the firewall pages. */
 export const firewall = {
   'firewall.addAddress': 'アドレスを追加',
   'firewall.addAlias': 'エイリアスを追加',

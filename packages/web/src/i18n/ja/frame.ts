@@ -1,4 +1,4 @@
-/** ログイン、ヘッダ、ツリー、コマンドパレット、タスク。 */
+/** Japanese strings for the login page, masthead, resource tree, command palette and tasks. */
 export const frame = {
   'apiDocs.menu': 'API リファレンス',
   'apiDocs.title': 'API リファレンス',

@@ -1,4 +1,4 @@
-/** ゲスト: 操作、サマリー、コンソール。 */
+/** Japanese strings for guest actions, the guest summary and consoles. */
 export const guest = {
   'console.connected': '接続済み',
   'console.connecting': '接続しています…',

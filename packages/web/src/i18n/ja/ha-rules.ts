@@ -1,4 +1,4 @@
-/** Rules and load of high availability. */
+/** Japanese strings for HA rules and load balancing. */
 export const haRules = {
   'haRules.active': '有効',
   'haRules.addRule': 'ルールを追加',

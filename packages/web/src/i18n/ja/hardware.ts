@@ -1,4 +1,4 @@
-/** ゲストのハードウェアとオプション。 */
+/** Japanese strings for guest hardware and options. */
 export const hardware = {
   'hardware.add': '追加',
   'hardware.addDisk': 'ハードディスクを追加',

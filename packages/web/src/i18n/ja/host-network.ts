@@ -1,4 +1,4 @@
-/** Editing and applying the network of a node. */
+/** Japanese strings for editing and applying a node's network configuration. */
 export const hostNetwork = {
   'hostNetwork.add': '追加',
   'hostNetwork.activePorts': 'アクティブなポート: {{ports}}',

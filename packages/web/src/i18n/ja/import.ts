@@ -1,4 +1,4 @@
-/** マシンのインポート。 */
+/** Japanese strings for VM import. */
 export const importing = {
   'import.allKept': 'すべての構成に対応しています。',
   'import.begin': 'インポート',

@@ -1,4 +1,4 @@
-/** クラスタのリソースマッピング */
+/** Japanese strings for the cluster's resource mappings. */
 export const mappings = {
   'mappings.add': 'マッピングを追加',
   'mappings.another': 'さらに追加',

@@ -1,4 +1,6 @@
-/** See ../messages.ts. One file per area, the first part of the ID. */
+/**
+ * Japanese translations of server and API messages, with one file per message ID prefix. See ../messages.ts.
+ */
 import { access } from './messages/access.ts';
 import { api } from './messages/api.ts';
 import { approval } from './messages/approval.ts';

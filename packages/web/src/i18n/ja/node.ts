@@ -1,4 +1,4 @@
-/** ノードとネットワーク。 */
+/** Japanese strings for nodes and their networks. */
 export const node = {
   'natBridge.cidr': 'IPv4/CIDR 表記',
   'natBridge.cidrHelp': '空欄の場合は、空いているプライベートサブネットを使用します。',

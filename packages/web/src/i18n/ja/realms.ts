@@ -1,4 +1,4 @@
-/** レルム: ディレクトリと OpenID プロバイダ。 */
+/** Japanese strings for directory and OpenID authentication realms. */
 export const realms = {
   'realms.add': 'レルムを追加',
   'realms.addUntested': 'テストせずに追加',

@@ -1,4 +1,4 @@
-/** 誰が何をできるか、その理由。オブジェクトの権限、プール、ロール、特権の説明。 */
+/** Japanese strings for object permissions, pools, roles and privileges. */
 export const rights = {
   'priv.Datastore.Allocate': 'ストレージの作成・変更・削除と、ボリュームの削除',
   'priv.Datastore.AllocateSpace': 'ストレージ容量の割り当て',

@@ -1,4 +1,4 @@
-/** スナップショット、クローン、テンプレート。 */
+/** Japanese strings for guest snapshots, clones, migration and templates. */
 export const snapshots = {
   'clone.full': 'フルクローン',
   'clone.fullHelp': 'すべてのディスクをコピーします。クローンはクローン元に依存しません。',

@@ -1,4 +1,4 @@
-/** ストレージとその内容。 */
+/** Japanese strings for storages and their content. */
 export const storage = {
   'content.backup': 'バックアップ',
   'content.date': '日時',

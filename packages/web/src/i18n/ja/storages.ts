@@ -1,4 +1,4 @@
-/** Definitions of storages, and the disks of a node. */
+/** Japanese strings for storage definitions and node disks. */
 export const storages = {
   'storageHelp.btrfs':
     'Btrfs 上のディレクトリです。仮想マシンとコンテナの両方で、スナップショットとリンククローンを使用できます。',

@@ -1,4 +1,4 @@
-/** コンテナテンプレートの入手: カタログと OCI レジストリ。 */
+/** Japanese strings for obtaining container templates from the catalog and OCI registries. */
 export const templates = {
   'oci.ask': 'タグを取得',
   'oci.description': 'OCI レジストリからイメージをプルし、コンテナテンプレートとして保存します。',

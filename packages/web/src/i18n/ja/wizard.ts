@@ -1,4 +1,4 @@
-/** ゲストの作成: 共通部分と VM。 */
+/** Japanese strings for the create-VM wizard and the steps that both wizards share. */
 export const wizard = {
   'wizard.accepted': '設定に問題はありません。',
   'wizard.addDisk': 'ハードディスクを追加',

@@ -1,4 +1,4 @@
-/** What belongs to the user who is logged in: password, second factors, sessions. */
+/** Account page for the current user's password, second factors and sessions. */
 import UserIcon from '@patternfly/react-icons/dist/esm/icons/user-icon';
 import type { ComponentType } from 'react';
 import { Navigate, useParams } from 'react-router';

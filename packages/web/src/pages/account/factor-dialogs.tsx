@@ -1,4 +1,7 @@
-/** Dialogs that add and remove second factors. Each asks for the password: a stolen session must not be enough. */
+/**
+ * Dialogs for adding and removing second factors. Each asks for the password, so that a stolen session is not
+ * enough to change them.
+ */
 import { Button, ClipboardCopy } from '@patternfly/react-core';
 import { tfaAdd, tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
 import { startRegistration } from '@simplewebauthn/browser';
@@ -35,9 +38,9 @@ function PasswordField({ value, onChange }: { value: string; onChange: (value: s
 
 const base32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
-/** 160 random bits, as authenticator apps want them. */
+/** Generates a random 160-bit TOTP secret in base32, the format that authenticator apps expect. */
 function newSecret(): string {
-  // 256 is a multiple of 32: every letter is as likely as any other.
+  // There is no modulo bias, because 256 is a multiple of 32.
   return Array.from(crypto.getRandomValues(new Uint8Array(32)), (byte) => base32[byte % 32]).join('');
 }
 

@@ -1,4 +1,4 @@
-/** The second factors of the person who is logged in. */
+/** Lists and manages the current user's second factors. */
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';

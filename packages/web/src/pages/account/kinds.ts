@@ -1,4 +1,4 @@
-/** The kinds of second factors in words. */
+/** Translation keys for the second-factor types. */
 import type { PlainKey, Translate } from '../../i18n/index.ts';
 
 export const kindKeys = {
@@ -9,7 +9,10 @@ export const kindKeys = {
 
 export type Kind = keyof typeof kindKeys;
 
-/** Kinds that cannot be added here keep their name. */
+/**
+ * Returns the translated name of a factor type. Types that the UI does not support are shown by their API
+ * name.
+ */
 export function kindText(t: Translate, type: string): string {
   return Object.hasOwn(kindKeys, type) ? t(kindKeys[type as Kind]) : type;
 }

@@ -11,7 +11,10 @@ import { FormError } from '../../forms/form-dialog.tsx';
 import { isPassword, noPassword, PasswordFields } from '../../forms/password-fields.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** Changing one's own password. It ends every session, so this browser logs in again with the new one. */
+/**
+ * Form for changing the current user's password. The change ends all sessions, so the form logs in again with
+ * the new password.
+ */
 export function Password() {
   const t = useT();
   const { username = '' } = useSession() ?? {};
@@ -27,7 +30,7 @@ export function Password() {
     try {
       const { password } = next;
       await api.call(accessPassword, { userid: username, password, 'confirmation-password': own });
-      // A second factor is asked for by the login page.
+      // If the user has a second factor, the login page prompts for it.
       await login(name, realm, password);
       await invalidate(nodeWarnings);
       setOwn('');

@@ -1,4 +1,4 @@
-/** The second step of a login: a code, a security key, or a recovery key. */
+/** The second step of the login, which asks for a TOTP code, a security key or a recovery key. */
 import { ActionGroup, Button, Form, TextInput, ToggleGroup, ToggleGroupItem } from '@patternfly/react-core';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { startAuthentication } from '@simplewebauthn/browser';
@@ -9,7 +9,7 @@ import { Field } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
 import { type Kind, kindKeys } from './kinds.ts';
 
-/** Few enough to remind people of new ones. */
+/** Number of remaining recovery keys at which the user is reminded to generate new ones. */
 const fewKeys = 3;
 
 export default function SecondStep({ challenge, onBack }: { challenge: Challenge; onBack: () => void }) {

@@ -1,4 +1,4 @@
-/** Sessions: one's own, and those of others for who looks after users. */
+/** Lists the user's own sessions. Users who can manage other users also see their sessions. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { sessionEnd, sessionList } from '@ryokan/api/methods/access/access-sessions.ts';
 import { invalidate, useCall } from '../../api/query.ts';

@@ -14,10 +14,16 @@ import { type Operation, operationAt, operationsOf } from './operations.ts';
 import { Overview } from './overview.tsx';
 import './api-docs.css';
 
-/** On a phone the list of operations takes the place of the overview, which has an address of its own then. */
+/**
+ * URL segment of the overview. On phones, the base URL shows the operation list, so the overview needs its
+ * own URL.
+ */
 const overviewAddress = 'overview';
 
-/** /api-docs: all operations; /api-docs/GET/nodes/{node}/qemu: one of them. */
+/**
+ * The API reference. /api-docs lists all operations, and a URL such as /api-docs/GET/nodes/{node}/qemu shows
+ * a single one.
+ */
 export default function ApiDocsPage() {
   const t = useT();
   const { data, error, refetch } = useApiDocument();
@@ -56,7 +62,7 @@ function Documentation({ document: apiDocument }: { document: ApiDocument }) {
     const name = chosen ? `${chosen.verb} ${chosen.path} · ` : '';
     document.title = `${name}${t('apiDocs.title')} – Ryokan`;
   }, [chosen, t]);
-  // One list for as long as the page is open: its search and what is unfolded stay while operations are looked at.
+  // Hide the list instead of unmounting it, so that its search text and expanded areas survive navigation.
   const listShown = !narrow || address === '';
   return (
     <div className="ry-api">
@@ -84,12 +90,12 @@ function Detail(props: {
   const t = useT();
   const { address, chosen, narrow } = props;
   const box = useRef<HTMLDivElement>(null);
-  // On a phone this replaces the list, and with it the link that had the focus.
+  // On phones, this view replaces the list and the focused link, so move the focus here.
   useEffect(() => {
     if (narrow) box.current?.focus();
   }, [narrow]);
   return (
-    // The scroller takes the focus, so that arrow keys scroll it also where nothing inside can have it.
+    // The container is focusable so that the arrow keys can scroll it even if it has no focusable content.
     <section ref={box} className="ry-api-detail" tabIndex={0} aria-label={t('apiDocs.operation')}>
       {narrow ? (
         <Link to="/api-docs" className="ry-api-back">

@@ -1,4 +1,7 @@
-/** The API's own description, as far as the pages read it: OpenAPI 3.1 with the extensions of packages/api/src/openapi.ts. */
+/**
+ * Loads the API's OpenAPI 3.1 document and declares the subset that the reference pages use, including the
+ * extensions from packages/api/src/openapi.ts.
+ */
 import { ApiError } from '@ryokan/api/client.ts';
 import type { Permission, Verb } from '@ryokan/api/method.ts';
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
@@ -8,7 +11,7 @@ export interface Schema {
   readonly $ref?: string;
   readonly type?: string | readonly string[];
   readonly description?: string;
-  /** Name of a format of the API's own, as `pve-vmid`. */
+  /** Name of an API-specific format, such as `pve-vmid`. */
   readonly format?: string;
   readonly enum?: readonly unknown[];
   readonly const?: unknown;
@@ -26,15 +29,15 @@ export interface Schema {
   readonly anyOf?: readonly Schema[];
   readonly oneOf?: readonly Schema[];
   readonly allOf?: readonly Schema[];
-  /** Stands for a numbered family: `net[n]`. */
+  /** Display name for a family of numbered parameters, such as `net[n]`. */
   readonly 'x-family'?: string;
-  /** Fields of a text of the form `key=value,…`. */
+  /** Schema of the fields in a property string (`key=value,…`). */
   readonly 'x-property-string'?: Schema;
-  /** The parameter without which this one has no meaning. */
+  /** Another parameter that this parameter requires. */
   readonly 'x-requires'?: string;
-  /** This field's value may stand without `key=`. */
+  /** Whether the `key=` prefix may be omitted for this field. */
   readonly 'x-default-key'?: true;
-  /** Another name of that field. */
+  /** Name of the field that this field is an alias for. */
   readonly 'x-alias'?: string;
 }
 
@@ -52,10 +55,10 @@ export interface DocumentOperation {
   readonly operationId: string;
   readonly tags: readonly string[];
   readonly summary: string;
-  /** The first paragraph says what it is for; the others repeat what the extensions say. */
+  /** The first paragraph describes the purpose. The rest repeats the information in the extension fields. */
   readonly description: string;
   readonly security: readonly Readonly<Record<string, unknown>>[];
-  /** What many operations take stands among the components. */
+  /** Parameters shared by many operations are references to `components`. */
   readonly parameters?: readonly (DocumentParameter | { readonly $ref: string })[];
   readonly requestBody?: { readonly content: Content };
   readonly responses: Readonly<Record<string, { readonly content?: Content }>>;
@@ -83,7 +86,10 @@ async function load(signal: AbortSignal): Promise<ApiDocument> {
   return (await response.json()) as ApiDocument;
 }
 
-/** The document of the server that this page came from; it changes with the server's version only. */
+/**
+ * Loads the server's OpenAPI document. It is cached indefinitely, because it changes only with the server
+ * version.
+ */
 export function useApiDocument(): UseQueryResult<ApiDocument, Error> {
   return useQuery({
     queryKey: ['openapi'],

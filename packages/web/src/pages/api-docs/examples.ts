@@ -1,18 +1,19 @@
-/** The same call by curl, by the product's own commands and by pvesh, ready to be copied. */
+/** Generates copyable examples of an API call for curl, Ryokan's CLI commands and pvesh. */
 import type { Operation } from './operations.ts';
 import type { Row } from './schema-rows.ts';
 
 export interface Surroundings {
-  /** Scheme, host and port of this node: `https://192.0.2.1:8006`. */
+  /** Scheme, host and port of this node, such as `https://192.0.2.1:8006`. */
   readonly origin: string;
-  /** Name of a node that exists. */
+  /** Name of an existing node. */
   readonly node: string;
-  /** The logged-in user: `admin@pve`. */
+  /** The logged-in user, such as `admin@pve`. */
   readonly user: string;
 }
 
 /**
- * Example value of a parameter: something that exists where that is known, else the name in capitals to be replaced.
+ * Returns an example value for a parameter. Uses a realistic value if one is known, and otherwise the
+ * uppercased name as a placeholder.
  */
 function exampleValue({ name, schema: given }: Row, around: Surroundings): string {
   const schema = given.anyOf?.[0] ?? given;
@@ -30,7 +31,7 @@ function exampleValue({ name, schema: given }: Row, around: Surroundings): strin
     : name.replace(/\W+/g, '_').toUpperCase();
 }
 
-/** A word for a POSIX shell. */
+/** Quotes a word for a POSIX shell. */
 function quoted(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
@@ -43,7 +44,7 @@ function filledPath(operation: Operation, parameters: readonly Row[], around: Su
 const needed = (parameters: readonly Row[]) =>
   parameters.filter((row) => row.required && row.place !== 'path');
 
-/** Undefined for what curl cannot do. */
+/** Returns the curl command, or undefined for WebSocket operations. */
 export function curlExample(
   operation: Operation,
   parameters: readonly Row[],
@@ -52,7 +53,7 @@ export function curlExample(
   if (operation.transport === 'websocket') return undefined;
   const upload = operation.transport === 'upload';
   const given = needed(parameters)
-    // The name of an uploaded file comes with the file.
+    // For uploads, `filename` is the file field, which is appended below.
     .filter((row) => !(upload && row.name === 'filename'))
     .map((row) => `${row.name}=${exampleValue(row, around)}`);
   const inQuery = operation.verb === 'GET' || operation.verb === 'DELETE';
@@ -71,7 +72,7 @@ export function curlExample(
   ].join(' \\\n');
 }
 
-/** curl sends GET by itself, and POST when there is a body. */
+/** Returns whether `-X` can be omitted. curl defaults to GET, or to POST when there is a body. */
 function methodIsImplied({ verb }: Operation, hasData: boolean): boolean {
   return verb === 'GET' || (verb === 'POST' && hasData);
 }
@@ -83,7 +84,7 @@ function credentials({ verb, source }: Operation, around: Surroundings): string[
   return ['-b "PVEAuthCookie=$TICKET"', ...(verb === 'GET' ? [] : ['-H "CSRFPreventionToken: $CSRF"'])];
 }
 
-/** The command of its own that the operation has; undefined when it has none. */
+/** Returns the operation's dedicated CLI command, or undefined if it has none. */
 export function commandExample(
   operation: Operation,
   parameters: readonly Row[],
@@ -97,14 +98,14 @@ export function commandExample(
     const row = byName.get(name);
     return row?.required ? [quoted(exampleValue(row, around))] : [];
   });
-  // On a node's own command line `--node` is that node unless said otherwise.
+  // Omit `--node`, because the CLI defaults to the local node.
   const options = parameters.filter((row) => row.required && row.name !== 'node' && !args.includes(row.name));
   return [cli.command, ...positional, ...optionWords(options, around)].join(' ');
 }
 
 const pveshWords = { GET: 'get', POST: 'create', PUT: 'set', DELETE: 'delete' } as const;
 
-/** The call by path on the node's command line; undefined for uploads and streams. */
+/** Returns the pvesh command, or undefined for uploads and streams. */
 export function pveshExample(
   operation: Operation,
   parameters: readonly Row[],

@@ -5,7 +5,9 @@ import { useT } from '../../i18n/index.ts';
 import { type Area, addressOf, areasOf, findOperations, type Operation } from './operations.ts';
 import { Twisty } from './twisty.tsx';
 
-/** Operations by area, unfolded where the chosen one is or where a search finds something. */
+/**
+ * Lists operations grouped by area. Areas that contain the selected operation or a search match are expanded.
+ */
 export function OperationList({
   operations,
   chosen,
@@ -48,7 +50,7 @@ export function OperationList({
           {count}
         </span>
       </div>
-      {/* biome-ignore lint/a11y/noStaticElementInteractions: arrow keys are a shortcut between links that Tab reaches too */}
+      {/* biome-ignore lint/a11y/noStaticElementInteractions: the arrow keys are only a shortcut between links that are also reachable with Tab */}
       <div ref={list} className="ry-api-list" onKeyDown={(event) => moveFocus(event, list.current)}>
         {shown.map((area) => (
           <AreaPart
@@ -66,7 +68,10 @@ export function OperationList({
   );
 }
 
-/** Up and down go through the links and areas that are shown; from the search field down into them. */
+/**
+ * Moves the focus through the visible links and area headings with the Up and Down keys. Down also moves from
+ * the search field into the list.
+ */
 function moveFocus(event: KeyboardEvent, list: HTMLElement | null): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (!step || !list || event.ctrlKey || event.metaKey || event.altKey) return;
@@ -81,7 +86,7 @@ function moveFocus(event: KeyboardEvent, list: HTMLElement | null): void {
 function AreaPart(props: {
   area: Area;
   open: boolean;
-  /** False while a search decides what is shown. */
+  /** False while a search is active, which keeps all matching areas expanded. */
   foldable: boolean;
   chosen?: Operation;
   onToggle: () => void;
@@ -137,7 +142,9 @@ function OperationLink(props: { operation: Operation; area: string; current: boo
   );
 }
 
-/** Without what all paths of the area have in common: `/{vmid}/config` in `nodes/qemu`. */
+/**
+ * Strips the area's common prefix from a path. In `nodes/qemu`, for example, this leaves `/{vmid}/config`.
+ */
 function pathInArea(path: string, area: string): string {
   const start = area.includes('/') ? `/${area.replace('/', '/{node}/')}` : '';
   return start !== '' && path.startsWith(`${start}/`) ? `…${path.slice(start.length)}` : path;

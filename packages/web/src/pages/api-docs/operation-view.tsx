@@ -13,10 +13,10 @@ import { permissionText } from './permission-text.ts';
 import { type Row, rowsOf } from './schema-rows.ts';
 import { InlineCode, SchemaTable, TypeText } from './schema-table.tsx';
 
-/** So many parameters are worth a filter. */
+/** Minimum number of parameters for which a filter is shown. */
 const filterFrom = 15;
 
-/** Everything about one operation. */
+/** Reference page for a single operation. */
 export function OperationView({ operation, document }: { operation: Operation; document: ApiDocument }) {
   const parameters = useMemo(() => parametersOf(operation, document), [operation, document]);
   return (

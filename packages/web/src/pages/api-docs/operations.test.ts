@@ -17,7 +17,7 @@ import {
 } from './operations.ts';
 import { rowsOf } from './schema-rows.ts';
 
-/** The document as a browser gets it. */
+/** The document after a JSON round trip, as a browser would receive it. */
 const document = JSON.parse(JSON.stringify(toOpenApi(allMethods()))) as ApiDocument;
 const operations = operationsOf(document);
 
@@ -134,7 +134,7 @@ describe('examples', () => {
     expect(pvesh).toBeUndefined();
   });
   it('put what a GET needs into the query', () => {
-    // Not entered into the registry, which other test files of the same process read.
+    // Do not register this method, because other test files in the same process read the registry.
     const method = {
       id: 'test.query',
       verb: 'GET',

@@ -1,4 +1,7 @@
-/** The operations of the API's description as the pages list, find and address them. */
+/**
+ * Extracts the operations from the OpenAPI document, and groups, searches and looks them up for the reference
+ * pages.
+ */
 import type { Verb } from '@ryokan/api/method.ts';
 import type { ApiDocument, DocumentOperation, DocumentParameter, Schema } from './document.ts';
 import { type Row, resolve, rowsOf, sortRows } from './schema-rows.ts';
@@ -9,24 +12,24 @@ export type Transport = 'json' | 'upload' | 'websocket' | 'events';
 
 export interface Operation {
   readonly verb: Verb;
-  /** Path below /api2/json with `{name}` fragments. */
+  /** Path relative to /api2/json, with `{name}` placeholders. */
   readonly path: string;
   readonly area: string;
-  /** What it is for, one paragraph. */
+  /** First paragraph of the operation's description. */
   readonly description: string;
   readonly transport: Transport;
-  /** Lower-case text that a search looks into. */
+  /** Lowercase text used for searching. */
   readonly words: string;
   readonly source: DocumentOperation;
 }
 
 export interface Area {
-  /** As `nodes/qemu`. */
+  /** Area name, such as `nodes/qemu`. */
   readonly name: string;
   readonly operations: readonly Operation[];
 }
 
-/** Every operation, by path, then GET, POST, PUT, DELETE. */
+/** Returns all operations, sorted by path and then in the order GET, POST, PUT, DELETE. */
 export function operationsOf(document: ApiDocument): Operation[] {
   return Object.entries(document.paths)
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -58,10 +61,10 @@ function transportOf(source: DocumentOperation): Transport {
   return source.requestBody?.content['multipart/form-data'] ? 'upload' : 'json';
 }
 
-/** Areas smaller than this join the one above, so that the list is not a row of single entries. */
+/** Smaller areas are merged into their parent, so that the list is not cluttered with tiny groups. */
 const leastInArea = 3;
 
-/** Operations by area, in the order of their names. */
+/** Groups operations into areas, sorted by name. */
 export function areasOf(operations: readonly Operation[]): Area[] {
   const sizes = new Map<string, number>();
   for (const { area } of operations) sizes.set(area, (sizes.get(area) ?? 0) + 1);
@@ -76,7 +79,10 @@ export function areasOf(operations: readonly Operation[]): Area[] {
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** The operations in which the text stands as it is (a command, a path); without any, those that have all its words. */
+/**
+ * Returns the operations that contain `text` as an exact phrase, such as a command or path. If there are
+ * none, returns those that contain all of its words.
+ */
 export function findOperations(operations: readonly Operation[], text: string): Operation[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   const phrase = words.join(' ');
@@ -85,19 +91,22 @@ export function findOperations(operations: readonly Operation[], text: string): 
   return operations.filter((one) => words.every((word) => one.words.includes(word)));
 }
 
-/** Address of an operation's page. */
+/** Returns the URL of an operation's page. */
 export function addressOf({ verb, path }: Pick<Operation, 'verb' | 'path'>): string {
   return `/api-docs/${verb}${path}`;
 }
 
-/** The operation at `GET/nodes/{node}/qemu`, the part of an address after /api-docs/. */
+/** Looks up an operation by the part of its URL after /api-docs/, such as `GET/nodes/{node}/qemu`. */
 export function operationAt(operations: readonly Operation[], address: string): Operation | undefined {
   const [verb = '', ...rest] = address.split('/').filter((fragment) => fragment !== '');
   const path = `/${rest.join('/')}`;
   return operations.find((one) => one.verb === verb.toUpperCase() && one.path === path);
 }
 
-/** What an operation takes: what stands in the path, what it cannot do without, the rest; last what many others take too. */
+/**
+ * Returns an operation's parameters in display order: path, required, optional, and finally those shared by
+ * many operations.
+ */
 export function parametersOf(operation: Operation, document: ApiDocument): Row[] {
   const { parameters = [], requestBody } = operation.source;
   const own = parameters.flatMap((one) => ('$ref' in one ? [] : [parameterRow(one, document)]));
@@ -123,7 +132,7 @@ function parameterRow(one: DocumentParameter, document: ApiDocument): Row {
   return { ...(row as Row), place };
 }
 
-/** Schema of the `data` that the operation answers with; undefined for streams. */
+/** Returns the schema of the response's `data` field, or undefined for streams. */
 export function resultOf(operation: Operation, document: ApiDocument): Schema | undefined {
   const envelope = operation.source.responses['200']?.content?.['application/json']?.schema;
   const data = envelope && resolve(envelope, document).properties?.data;

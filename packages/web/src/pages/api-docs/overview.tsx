@@ -3,7 +3,7 @@ import { CodeBlock } from '../../components/code-block.tsx';
 import { Panel } from '../../components/facts.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** What holds for every operation; shown until one is chosen. */
+/** General information about the API, shown while no operation is selected. */
 export function Overview() {
   const t = useT();
   const user = useSession()?.username ?? 'USER@REALM';

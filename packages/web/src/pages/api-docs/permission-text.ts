@@ -1,4 +1,4 @@
-/** A permission rule in the words of the page's language. */
+/** Describes a permission rule in the UI language. */
 import type { Permission } from '@ryokan/api/method.ts';
 import type { Translate } from '../../i18n/index.ts';
 

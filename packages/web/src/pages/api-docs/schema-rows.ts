@@ -1,25 +1,25 @@
-/** A schema as rows for people: name, type with its limits, description, and the rows inside. */
+/** Converts a schema to table rows, each with a name, type, limits, description and nested rows. */
 import type { ApiDocument, Schema } from './document.ts';
 
 export interface Row {
-  /** Name of the field; `net[n]` for a numbered family. */
+  /** Field name, or a pattern such as `net[n]` for a family of numbered fields. */
   readonly name: string;
   readonly required: boolean;
-  /** Only for parameters. */
+  /** Location in the request. Set only for parameters. */
   readonly place?: 'path' | 'query' | 'header' | 'body';
   readonly description: string;
-  /** As `integer`, `list of strings`. */
+  /** Schema from which the displayed type, such as `integer` or `list of strings`, is derived. */
   readonly schema: Schema;
-  /** How a property string is written, when the description says it. */
+  /** Syntax of a property string, if the description includes it. */
   readonly form?: string;
-  /** Fields of an object, of a list's objects or of a property string; empty for plain values. */
+  /** Fields of an object, of an array's items or of a property string. Empty for scalar values. */
   readonly fields: readonly Row[];
 }
 
-/** Deeper than any result of the API: a guard against schemas that contain themselves. */
+/** Nesting limit that guards against recursive schemas. It exceeds the depth of any real API result. */
 const deepest = 6;
 
-/** The schema itself, or the component that it refers to. */
+/** Resolves a `$ref` to its component. Other schemas are returned unchanged. */
 export function resolve(schema: Schema, document: ApiDocument): Schema {
   if (schema.$ref === undefined) return schema;
   const { $ref, ...beside } = schema;
@@ -27,7 +27,9 @@ export function resolve(schema: Schema, document: ApiDocument): Schema {
   return found ? resolve({ ...found, ...beside }, document) : beside;
 }
 
-/** The fields of an object (or of a list of objects), in the order of the document; other names come last. */
+/**
+ * Returns the fields of an object or an array of objects, in document order. Additional properties come last.
+ */
 export function rowsOf(schema: Schema, document: ApiDocument, depth = 0): Row[] {
   const object = listedIn(resolve(schema, document), document);
   if (depth > deepest) return [];
@@ -46,7 +48,7 @@ export function rowsOf(schema: Schema, document: ApiDocument, depth = 0): Row[] 
   ];
 }
 
-/** What a list holds; anything else is itself. */
+/** Returns the item schema of an array. Other schemas are returned unchanged. */
 function listedIn(schema: Schema, document: ApiDocument): Schema {
   return schema.items ? listedIn(resolve(schema.items, document), document) : schema;
 }
@@ -62,12 +64,12 @@ function row(name: string, given: Schema, required: boolean, document: ApiDocume
   return { name, required, description, schema, ...(form ? { form } : {}), fields };
 }
 
-/** Required ones first, each part in its order. */
+/** Moves required rows to the front and otherwise preserves the order. */
 export function sortRows(rows: readonly Row[]): Row[] {
   return [...rows.filter((one) => one.required), ...rows.filter((one) => !one.required)];
 }
 
-/** The JSON type in its own words, `a | b` where there are several. */
+/** Returns the JSON type name. Unions are formatted as `a | b`. */
 export function typeName(schema: Schema, listOf: (items: string) => string): string {
   if (schema['x-property-string']) return 'string';
   const choices = schema.anyOf ?? schema.oneOf;
@@ -78,7 +80,10 @@ export function typeName(schema: Schema, listOf: (items: string) => string): str
   return schema.type?.join(' | ') ?? (schema.properties ? 'object' : 'any');
 }
 
-/** `100 – 999999999`, `≥ 1`; of several types the limits of the first. Undefined without limits. */
+/**
+ * Formats the numeric limits, such as `100 – 999999999` or `≥ 1`. A union uses the limits of its first type.
+ * Returns undefined if there are no limits.
+ */
 export function rangeText(schema: Schema): string | undefined {
   const { minimum, maximum } = schema.anyOf?.[0] ?? schema;
   if (minimum !== undefined && maximum !== undefined) return `${minimum} – ${maximum}`;
@@ -86,7 +91,7 @@ export function rangeText(schema: Schema): string | undefined {
   return maximum === undefined ? undefined : `≤ ${maximum}`;
 }
 
-/** The default as people write it: booleans are 1 and 0. */
+/** Formats the default value. Booleans are shown as 1 and 0. */
 export function defaultText(schema: Schema): string | undefined {
   const value = schema.default;
   if (value === undefined) return undefined;

@@ -5,7 +5,10 @@ import type { Schema } from './document.ts';
 import { defaultText, type Row, rangeText, typeName } from './schema-rows.ts';
 import { Twisty } from './twisty.tsx';
 
-/** Parameters or fields: name, type with limits, description; what has fields of its own unfolds. */
+/**
+ * Table of parameters or fields with their name, type, limits and description. Rows with nested fields can be
+ * expanded.
+ */
 export function SchemaTable(props: { rows: readonly Row[]; label: string; requiredText: string }) {
   const t = useT();
   return (
@@ -92,7 +95,7 @@ function Description({ row }: { row: Row }) {
   );
 }
 
-/** Type, format, limits and default of a value. */
+/** Shows the type, format, limits and default of a value. */
 export function TypeText({ schema }: { schema: Schema }) {
   const t = useT();
   const name = typeName(schema, (items) => t('apiDocs.listOf', { items }));
@@ -117,16 +120,16 @@ export function TypeText({ schema }: { schema: Schema }) {
   );
 }
 
-/** Text of the description, with `code` between backticks. */
+/** Renders a description and formats text between backticks as code. */
 export function InlineCode({ text }: { text: string }) {
   return text.split('`').map((part, index) =>
     index % 2 === 1 ? (
-      // biome-ignore lint/suspicious/noArrayIndexKey: parts of a fixed text never move
+      // biome-ignore lint/suspicious/noArrayIndexKey: the text is static, so its parts are never reordered
       <code key={index} className="ry-id">
         {part}
       </code>
     ) : (
-      // biome-ignore lint/suspicious/noArrayIndexKey: parts of a fixed text never move
+      // biome-ignore lint/suspicious/noArrayIndexKey: the text is static, so its parts are never reordered
       <Fragment key={index}>{part}</Fragment>
     ),
   );

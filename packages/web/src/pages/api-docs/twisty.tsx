@@ -1,4 +1,7 @@
-/** The mark of what unfolds, as in the resource tree; its button says the state to screen readers. */
+/**
+ * Expand/collapse arrow, the same as in the resource tree. It is hidden from screen readers, because the
+ * parent button exposes the state.
+ */
 export function Twisty({ open }: { open: boolean }) {
   return (
     <span className={open ? 'ry-twisty ry-open' : 'ry-twisty'} aria-hidden>

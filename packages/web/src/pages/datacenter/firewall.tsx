@@ -19,7 +19,10 @@ import { Rules } from '../guest/firewall/rules.tsx';
 import { IpSets } from '../guest/firewall/sets.tsx';
 import '../guest/firewall/firewall.css';
 
-/** Rules for all nodes, the switch for all firewalls, and what rules everywhere can refer to. */
+/**
+ * The datacenter firewall page, with the rules for all nodes, the global switch, and the shared security
+ * groups, aliases and IP sets.
+ */
 export default function DatacenterFirewall() {
   const mayChange = may('dc', 'Sys.Modify');
   const target = useMemo(() => datacenterFirewall(mayChange), [mayChange]);

@@ -1,10 +1,10 @@
-/** Removing users, tokens and groups: the question before. */
+/** Confirmation dialog for removing a user, token or group. */
 import { groupList, userList } from '@ryokan/api/methods/access/access.ts';
 import { invalidate } from '../../api/query.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** A pending removal: what is named, and the call that does it. */
+/** A removal that awaits confirmation, with the texts to display and the API call that performs it. */
 export interface Removal {
   readonly name: string;
   readonly body: string;

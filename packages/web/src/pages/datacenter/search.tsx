@@ -8,7 +8,7 @@ import { Loading } from '../../components/feedback/loading.tsx';
 import { ResourceTable } from '../../components/tables/resource-table.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** Every object of the datacenter in one table; the kind stands in the URL. */
+/** Table of all resources in the datacenter. The type filter is stored in the URL. */
 export default function SearchPage() {
   const t = useT();
   const { rows, loaded } = useResources();

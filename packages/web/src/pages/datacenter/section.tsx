@@ -2,7 +2,7 @@ import { ToggleGroup, ToggleGroupItem } from '@patternfly/react-core';
 import type { ReactNode } from 'react';
 import { useSearchParams } from 'react-router';
 
-/** Parts of one page; the one that is shown stands in the URL. */
+/** Splits a page into sections and shows one at a time. The selected section is stored in the URL. */
 export function Sections(props: {
   label: string;
   sections: readonly { readonly key: string; readonly title: string; readonly content: ReactNode }[];

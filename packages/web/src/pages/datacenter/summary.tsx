@@ -38,7 +38,10 @@ export default function DatacenterSummary() {
 
 type Usage = Totals['memory'];
 
-/** Sums over all nodes. Who may not see what nodes have sees no empty meters either. */
+/**
+ * Shows totals across all nodes. The meters are hidden, rather than shown empty, if the user has no
+ * permission to see node capacity.
+ */
 function TotalsStrip({ totals }: { totals: Totals }) {
   const t = useT();
   const format = useFormat();

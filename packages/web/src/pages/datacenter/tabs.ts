@@ -3,8 +3,8 @@ import type { PageTab } from '../../components/object-page.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
 /**
- * Tabs that show the user something: users with permissions on guests only do not see empty lists of users and
- * permissions.
+ * Returns the tabs that the user has permission to use. For example, a user with only guest permissions does
+ * not get empty user and permission lists.
  */
 export function datacenterTabs(t: Translate): PageTab[] {
   const audits = may('dc', 'Sys.Audit');

@@ -1,9 +1,9 @@
-/** Sums over the resource list for the datacenter's first page. */
+/** Computes totals from the resource list for the datacenter summary page. */
 import { condition, isGuest, type Resource } from '../../api/rows.ts';
 
 export interface Totals {
   readonly nodes: { readonly online: number; readonly offline: number };
-  /** By kind, and all of them by state. */
+  /** Guest counts by type and by state. */
   readonly guests: {
     readonly machines: number;
     readonly containers: number;
@@ -13,13 +13,13 @@ export interface Totals {
     readonly templates: number;
     readonly troubled: number;
   };
-  /** `used` and `total`: CPUs in use and there, bytes else. */
+  /** Usage and capacity. `cpu` is in number of CPUs, `memory` and `storage` are in bytes. */
   readonly cpu: { readonly used: number; readonly total: number };
   readonly memory: { readonly used: number; readonly total: number };
   readonly storage: { readonly used: number; readonly total: number };
 }
 
-/** Shared storages appear once for each node; they count once. */
+/** Sums up the resource list. A shared storage is listed once per node but counted only once. */
 export function totalsOf(rows: readonly Resource[]): Totals {
   const nodes = rows.filter((row) => row.type === 'node');
   const online = nodes.filter((row) => row.status === 'online');

@@ -24,7 +24,9 @@ import { Trouble } from './trouble.tsx';
 
 export interface GuestTabProps {
   readonly guest: Guest;
-  /** The state that decides about actions, fresher than the list's. */
+  /**
+   * Guest state that determines the available actions. It is more recent than the state in the resource list.
+   */
   readonly state: GuestState;
 }
 
@@ -60,7 +62,7 @@ const tabs: Readonly<Record<GuestType, Tabs>> = {
   },
 };
 
-/** Tabs that say something about a guest whose configuration cannot be read. */
+/** Tabs that still work when the guest's config cannot be read. */
 const withoutConfig: ReadonlySet<string> = new Set(['summary', 'permissions', 'tasks']);
 
 export default function GuestPage() {
@@ -70,13 +72,13 @@ export default function GuestPage() {
   const vmid = Number(text);
   const { guest, loaded } = useGuest(vmid);
   if (!guest) return loaded ? <NotFound what={t('guest.notFound', { vmid: text ?? '' })} /> : <Loading />;
-  // A link may not know of what kind the guest is.
+  // Redirect if the URL has the wrong guest type, because links do not always know the type.
   if (pathname.split('/')[1] !== guest.type) return <Navigate to={`${pathOf(guest)}/${tab}`} replace />;
   if (!(tab in tabs[guest.type])) return <Navigate to={`${pathOf(guest)}/summary`} replace />;
   return <GuestFrame key={guest.id} guest={guest} tab={tab} />;
 }
 
-/** What only a VM or only a container says of how it runs. */
+/** Extracts the type-specific run state: `qmpstatus` for a VM or `frozen` for a container. */
 function runStateOf(
   current: ResultOf<ReturnType<typeof kindOf>['status']> | undefined,
 ): Pick<GuestState, 'qmpstatus' | 'frozen'> {
@@ -90,7 +92,8 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
   const visible = useVisible();
   const current = useCall(kindOf(guest).status, { node, vmid }, { everyMs: visible ? 4_000 : 0 });
   const config = useGuestConfig(guest);
-  // The list is told of changes at once; what it does not carry comes from the last measurement.
+  // The resource list is updated immediately, so its status wins. Details that it lacks come from the last
+  // status poll.
   const sameStatus = current.data?.status === guest.status || guest.status === undefined;
   const { qmpstatus, frozen } = runStateOf(sameStatus ? current.data : undefined);
   const state: GuestState = {
@@ -101,7 +104,7 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
     ...(guest.template ? { template: 1 as const } : {}),
     ...(config.data?.protection ? { protection: 1 as const } : {}),
   };
-  // Keep the serial tab once seen, so that it does not blink while the configuration loads anew.
+  // Remember whether the serial tab was shown, so that it does not flicker while the config reloads.
   const [serialSeen, setSerialSeen] = useState(tab === 'serial');
   const serial = config.data ? Object.keys(config.data).some((key) => /^serial\d$/.test(key)) : serialSeen;
   if (serial !== serialSeen) setSerialSeen(serial);

@@ -8,7 +8,7 @@ import { Panel } from '../../components/facts.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useMayEdit } from './config/config-privileges.ts';
 
-/** Notes on a guest: shown as written, changed in place. */
+/** Shows the notes of a guest as plain text, with inline editing. */
 export function Notes({ guest, text, loaded }: { guest: Guest; text: string; loaded: boolean }) {
   const t = useT();
   const may = useMayEdit(guest);
@@ -23,7 +23,7 @@ export function Notes({ guest, text, loaded }: { guest: Guest; text: string; loa
       return true;
     });
     setBusy(false);
-    // A refused change keeps what was typed.
+    // Keep the draft if saving failed.
     if (done) setDraft(undefined);
   };
   const editing = draft !== undefined;

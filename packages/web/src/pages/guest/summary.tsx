@@ -1,4 +1,4 @@
-/** What the summaries of VMs and containers have in common: usage, metrics, details, notes. */
+/** Summary tab components shared by VMs and containers: usage, metrics, details and notes. */
 
 import type { Method } from '@ryokan/api/method.ts';
 import { lxcRrddata, qemuRrddata } from '@ryokan/api/methods/node/metrics.ts';
@@ -23,7 +23,10 @@ import { Trouble } from './trouble.tsx';
 
 const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
-/** What the list or `status/current` measured of a guest; bytes, CPU as a share of all that it has. */
+/**
+ * Guest metrics from the resource list or `status/current`. Sizes are in bytes, and `cpu` is a fraction of
+ * all of the guest's CPUs.
+ */
 export interface Measured {
   readonly cpu?: number | undefined;
   readonly mem?: number | undefined;
@@ -44,10 +47,10 @@ type Fact = readonly [name: string, value: ReactNode] | undefined;
 
 export function GuestSummary(
   props: GuestTabProps & {
-    /** The last measurement, once there is one. */
+    /** Latest status response, or undefined while loading. */
     current: (Measured & { readonly cpus?: number | undefined }) | undefined;
     facts: readonly Fact[];
-    /** More figures of the strip, beside CPU and memory. */
+    /** Additional figures to show next to CPU and memory. */
     figures?: ReactNode;
   },
 ) {
@@ -66,7 +69,8 @@ export function GuestSummary(
         guest={guest}
         state={state}
         error={textIn(guest, 'error') ?? textIn(current ?? {}, 'error')}
-        // The list hears of a change at once; what it has not heard of yet comes with the measurement.
+        // Prefer the resource list, which is updated immediately. Fall back to the status poll for warnings
+        // that the list does not have yet.
         warning={textIn(guest, 'warning') ?? textIn(current ?? {}, 'warning')}
       />
       <Strip>
@@ -98,7 +102,7 @@ export function GuestSummary(
 const descriptionOf = (config: Config | undefined): string =>
   typeof config?.description === 'string' ? config.description : '';
 
-/** How much of something is in use, in bytes. */
+/** Shows the used and total bytes of a resource. */
 export function UseFigure(props: { label: string; used: number | undefined; total: number | undefined }) {
   const t = useT();
   const format = useFormat();
@@ -113,7 +117,7 @@ export function UseFigure(props: { label: string; used: number | undefined; tota
   );
 }
 
-/** What a running guest has sent and received, read and written since its start. */
+/** Shows the total network and disk I/O of a running guest since it started. */
 function TrafficFigures({ running, measured }: { running: boolean; measured: Measured }) {
   const t = useT();
   const format = useFormat();
@@ -186,7 +190,7 @@ function GuestPlots({ guest }: { guest: Guest }) {
   );
 }
 
-/** Addresses with the interface that has them, a line each. */
+/** Lists IP addresses with their interface names, one per line. */
 export function AddressList({ rows }: { rows: readonly { name: string; address: string }[] }) {
   if (rows.length === 0) return <span className="ry-subtle">–</span>;
   return (

@@ -3,7 +3,8 @@ import type { PageTab } from '../../components/object-page.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
 /**
- * The pages of a guest. The serial console has one when a VM has a serial port. A template never runs, so it has no consoles.
+ * Returns the tabs of a guest. The serial console tab appears only if a VM has a serial port. Templates never
+ * run, so they have no console tabs.
  */
 export function guestTabs(
   t: Translate,

@@ -11,7 +11,10 @@ import type { GuestTabProps } from './guest-page.tsx';
 
 const RepairDialog = lazy(() => import('./actions/repair-dialog.tsx'));
 
-/** Titles by QEMU's run state; the text below is the node's, with what happened and what to do. */
+/**
+ * Alert titles by QEMU run state. The alert body comes from the node and explains what happened and what to
+ * do.
+ */
 const titles: Readonly<Record<string, PlainKey>> = {
   'io-error': 'trouble.ioError',
   'guest-panicked': 'trouble.panicked',
@@ -19,7 +22,10 @@ const titles: Readonly<Record<string, PlainKey>> = {
   'internal-error': 'trouble.internalError',
 };
 
-/** What keeps a guest from working: a configuration that cannot be read, or what its QEMU has run into. */
+/**
+ * Shows alerts for problems that keep a guest from working, such as an unreadable config or a QEMU error
+ * state.
+ */
 export function Trouble(props: GuestTabProps & { error: AnyText | undefined; warning: AnyText | undefined }) {
   const t = useT();
   const { guest, state, error, warning } = props;

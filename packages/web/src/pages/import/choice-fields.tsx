@@ -17,7 +17,7 @@ interface ChoiceProps {
   readonly problem: (key: string) => string | undefined;
 }
 
-/** Storage and format of each disk. */
+/** Fields for the target storage and format of each disk. */
 export function DiskChoiceFields(props: ChoiceProps) {
   const { metadata, draft, change } = props;
   return Object.entries(draft.disks).map(([key, choice]) => (
@@ -86,7 +86,7 @@ function diskText(disk: ImportMetadata['disks'][string] | undefined, t: Translat
   return disk.volid === undefined ? t('import.emptyDisk') : volumeName(disk.volid);
 }
 
-/** Bridge and model of each network device. */
+/** Fields for the bridge and model of each network device. */
 export function NetChoiceFields({ node, metadata, draft, change, problem }: ChoiceProps) {
   const t = useT();
   return Object.entries(draft.nets).map(([key, choice]) => {

@@ -1,4 +1,7 @@
-/** What the import page has been told: choices over what was recognised. Pure, so that it is tested without a browser. */
+/**
+ * State of the import form: the user's choices on top of the detected settings. The functions are pure, so
+ * that they can be tested without a browser.
+ */
 
 import { type ImportChoices, type ImportMetadata, planImport } from '@ryokan/api/import-plan.ts';
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
@@ -8,13 +11,13 @@ import { validate } from '@ryokan/api/validate.ts';
 export interface DiskChoice {
   readonly use: boolean;
   readonly storage: string;
-  /** '' lets the storage choose. */
+  /** Disk format, or an empty string for the storage's default. */
   readonly format: string;
 }
 
 export interface NetChoice {
   readonly use: boolean;
-  /** '' is user networking. */
+  /** Bridge name, or an empty string for user-mode networking. */
   readonly bridge: string;
   readonly model: string;
 }
@@ -23,7 +26,7 @@ export interface ImportDraft {
   readonly vmid: string;
   readonly name: string;
   readonly cores: string;
-  /** MiB. */
+  /** Memory size in MiB. */
   readonly memory: string;
   readonly disks: Readonly<Record<string, DiskChoice>>;
   readonly nets: Readonly<Record<string, NetChoice>>;
@@ -32,7 +35,10 @@ export interface ImportDraft {
   readonly start: boolean;
 }
 
-/** Choices with which a look and a click do: everything is imported, to the first storage and the first bridge. */
+/**
+ * Returns a default draft that can be submitted as is. It imports all devices, using the first storage and
+ * the first bridge.
+ */
 export function draftOf(
   metadata: ImportMetadata,
   first: { readonly vmid: string; readonly storage: string; readonly bridge: string },
@@ -57,7 +63,7 @@ export function draftOf(
   };
 }
 
-/** Parameters of the call that creates the guest. */
+/** Returns the parameters for the API call that creates the VM. */
 export function importParams(
   node: string,
   metadata: ImportMetadata,
@@ -87,7 +93,7 @@ export function importParams(
   return { node, ...planImport(metadata, choices) };
 }
 
-/** Problems by parameter, by the API's own schema. */
+/** Validates the draft against the API schema and returns the errors by parameter name. */
 export function problemsOf(
   node: string,
   metadata: ImportMetadata,

@@ -24,7 +24,7 @@ interface FormProps {
   readonly metadata: ImportMetadata;
 }
 
-/** Waits for what the defaults of the form come from. */
+/** Shows the import form once the data for its defaults has loaded. */
 export function ImportForm({ node, metadata }: FormProps) {
   const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
   const { storages, loaded } = useStorages(node, 'images');

@@ -10,7 +10,10 @@ import { useT } from '../../i18n/index.ts';
 import { ImportForm } from './import-form.tsx';
 import { SourceField } from './source-field.tsx';
 
-/** Importing a machine: choose the file, see what was recognised in it, change what should be different, start. */
+/**
+ * Page for importing a VM. The user selects a file, reviews and adjusts the detected settings, and starts the
+ * import.
+ */
 export default function ImportPage() {
   const t = useT();
   const [search, setSearch] = useSearchParams();

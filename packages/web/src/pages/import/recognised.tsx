@@ -6,7 +6,7 @@ import { type Translate, translateIfKnown, useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { osTypes } from '../guest/config/option-list.ts';
 
-/** What was read in the file, and what of it cannot be kept. */
+/** Shows the settings detected in the file, and warns about anything that cannot be imported. */
 export function Recognised({ metadata }: { metadata: ImportMetadata }) {
   const t = useT();
   const format = useFormat();
@@ -56,7 +56,7 @@ export function Recognised({ metadata }: { metadata: ImportMetadata }) {
   );
 }
 
-/** What only has to be known. */
+/** Warning types that are only informational. */
 const harmless = new Set(['serial-port-socket-only', 'manifest-missing', 'cdrom-image-ignored']);
 
 function processors(args: Readonly<Record<string, string | number | undefined>>): string {
@@ -67,7 +67,7 @@ function firmware(metadata: ImportMetadata, t: Translate): string {
   return metadata['secure-boot'] ? `OVMF (UEFI), ${t('import.secureBoot')}` : 'OVMF (UEFI)';
 }
 
-/** Texts by the type of a warning. */
+/** Translation keys by warning type. */
 const warningTexts: Readonly<Record<string, string>> = {
   'cdrom-image-ignored': 'import.warning.cdrom-image-ignored',
   'device-not-imported': 'import.warning.device-not-imported',
@@ -87,7 +87,10 @@ const warningTexts: Readonly<Record<string, string>> = {
   'value-not-recognised': 'import.warning.value-not-recognised',
 };
 
-/** The warning in words; one that is newer than this page by its name. */
+/**
+ * Returns the translated text of a warning. Falls back to the raw type for warnings that this UI version does
+ * not know.
+ */
 function warningText({ type, key = '', value = '' }: ImportMetadata['warnings'][number]): string {
   return translateIfKnown(warningTexts[type] ?? type, { key, value }) ?? `${type} ${key} ${value}`;
 }

@@ -12,7 +12,7 @@ const UploadDialog = lazy(() =>
   import('../../forms/upload-dialog.tsx').then((all) => ({ default: all.UploadDialog })),
 );
 
-/** The file to import: one that is there, or an upload. */
+/** Field for selecting an existing file to import or uploading a new one. */
 export function SourceField(props: {
   node: string;
   volume: string;

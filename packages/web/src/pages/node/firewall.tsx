@@ -8,7 +8,7 @@ import { FirewallOptions } from '../guest/firewall/options.tsx';
 import { Rules } from '../guest/firewall/rules.tsx';
 import type { NodeTabProps } from './node-page.tsx';
 
-/** Rules for the node's own traffic; those of the datacenter hold for every node besides. */
+/** Firewall tab for the node's own traffic. The datacenter's rules also apply to every node. */
 export default function NodeFirewall({ node }: NodeTabProps) {
   const mayChange = may('nodes', 'Sys.Modify');
   const target = useMemo(() => firewallOfNode(node, mayChange), [node, mayChange]);

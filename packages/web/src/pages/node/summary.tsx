@@ -29,7 +29,7 @@ const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
 type Status = ResultOf<typeof nodeStatus>;
 
-/** Users without permission for the node's status see the guests on it. */
+/** Summary tab of a node. Users without permission to read the node's status see only its guests. */
 export default function NodeSummary({ node }: NodeTabProps) {
   const can = useCan();
   return can(`/nodes/${node}`, 'Sys.Audit') ? <WholeSummary node={node} /> : <GuestsOnly node={node} />;

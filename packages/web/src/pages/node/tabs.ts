@@ -2,7 +2,7 @@ import { may } from '../../api/session.ts';
 import type { PageTab } from '../../components/object-page.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
-/** Tabs that show the user something. */
+/** Returns the node tabs that the user has permission to use. */
 export function nodeTabs(t: Translate): PageTab[] {
   const audits = may('nodes', 'Sys.Audit');
   return [

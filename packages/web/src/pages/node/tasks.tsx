@@ -6,7 +6,7 @@ import { Loaded } from '../../components/feedback/loaded.tsx';
 import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** Tasks of a node, or of one guest on it: more than the drawer keeps. */
+/** Task history of a node or of one of its guests. It goes further back than the task drawer. */
 export function TaskHistory({ node, vmid }: { node: string; vmid?: number }) {
   const t = useT();
   const answer = useCall(taskList, {

@@ -11,7 +11,7 @@ import { PrivilegeList } from './role-details.tsx';
 
 type Subject = 'users' | 'groups' | 'tokens';
 
-/** A role for a user, group or token, on a path that is given or asked for. */
+/** Dialog for granting a role to a user, group or token. The user enters the path unless `path` is given. */
 export function AddPermissionDialog(props: { path?: string; onClose: () => void }) {
   const t = useT();
   const { data: roles } = useCall(roleList, {});
@@ -85,7 +85,10 @@ const examples: Readonly<Record<Subject, string>> = {
   tokens: 'hanako@pve!ci',
 };
 
-/** A choice of those that one may see, a field for a name where one sees none. */
+/**
+ * Dropdown of the users, groups or tokens that the current user can see. Falls back to a text field if there
+ * are none.
+ */
 function WhoField(props: { subject: Subject; value: string; onChange: (value: string) => void }) {
   const t = useT();
   const { subject, value, onChange } = props;

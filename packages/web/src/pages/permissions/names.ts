@@ -1,4 +1,4 @@
-/** Texts that say in words what privileges and built-in roles are. */
+/** Human-readable descriptions of the privileges and built-in roles. */
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { PlainKey, Translate } from '../../i18n/index.ts';
 
@@ -72,13 +72,13 @@ const roleTexts: Readonly<Record<string, PlainKey>> = {
   PVEVMUser: 'role.PVEVMUser',
 };
 
-/** What a role is for, in one line. */
+/** Returns a one-line description of a role. */
 export function roleText(t: Translate, role: string): string {
   const key = roleTexts[role];
   return t(key ?? 'rights.roleOwn');
 }
 
-/** A privilege in words; its name when it is one of a later version. */
+/** Returns the description of a privilege, or its name if this UI version does not know it. */
 export function privilegeText(t: Translate, privilege: string): string {
   const key = privilegeTexts[privilege as Privilege] as PlainKey | undefined;
   return key === undefined ? privilege : t(key);

@@ -18,7 +18,9 @@ type Row = ResultOf<typeof permissionWho>[number];
 
 type Open = { readonly kind: 'add' } | { readonly kind: 'why'; readonly userid: string };
 
-/** The permissions on one object with the rules behind them, and a form that adds one. */
+/**
+ * Lists who has permissions on an object and through which ACL entries, and lets the user add a permission.
+ */
 export default function ObjectPermissions({ path }: { path: string }) {
   const answer = useCall(permissionWho, { path });
   const [open, setOpen] = useState<Open>();
@@ -104,7 +106,10 @@ function PeopleTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: Op
   );
 }
 
-/** The roles that apply; root@pam and tokens with all rights of their user have no rules of their own. */
+/**
+ * Returns the roles that apply to a row. root@pam and tokens without privilege separation have no ACL entries
+ * of their own.
+ */
 function rolesOf(t: Translate, row: Row): string {
   if (row.rules.length > 0) return [...new Set(row.rules.map((rule) => rule.roleid))].join(', ');
   return t(row.type === 'token' ? 'rights.asUser' : 'rights.all');

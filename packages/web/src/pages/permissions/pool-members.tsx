@@ -9,7 +9,7 @@ import { CheckField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** What is in a pool; takes members in and lets them go. */
+/** Dialog for listing, adding and removing the members of a pool. */
 export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => void }) {
   const t = useT();
   const answer = useCall(poolList, { poolid: pool });

@@ -2,7 +2,7 @@ import { Dialog } from '../../components/dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { privilegeText, roleText } from './names.ts';
 
-/** Privileges in words, each with its name. `privs` is separated by commas. */
+/** Lists privileges with their descriptions and names. `privs` is a comma-separated list. */
 export function PrivilegeList({ privs }: { privs: string }) {
   const t = useT();
   const names = privs.split(',').filter(Boolean);

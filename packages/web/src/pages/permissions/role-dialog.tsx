@@ -10,10 +10,10 @@ import { privilegeText, privilegeTexts } from './names.ts';
 import './role-dialog.css';
 
 const all = Object.keys(privilegeTexts) as Privilege[];
-/** What privileges are about: `VM`, `Datastore`, … in the order of their names. */
+/** Privilege categories such as `Datastore` and `VM`, in alphabetical order. */
 const areas = [...new Set(all.map((name) => name.split('.')[0] ?? ''))];
 
-/** An own role: a new one, or with `role` the privileges of one that is there. */
+/** Dialog for creating a custom role or, if `role` is given, editing its privileges. */
 export function RoleDialog(props: { role?: string; privs?: string; onClose: () => void }) {
   const t = useT();
   const [name, setName] = useState(props.role ?? '');

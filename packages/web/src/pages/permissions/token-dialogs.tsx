@@ -9,7 +9,7 @@ import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** A new token; its secret is shown once, right here. */
+/** Dialog for creating an API token. It then shows the secret, which cannot be retrieved later. */
 export function AddTokenDialog({ users, onClose }: { users: readonly string[]; onClose: () => void }) {
   const t = useT();
   const session = useSession();
@@ -76,7 +76,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
   );
 }
 
-/** The one time that a secret is seen, with a command that shows that it works. */
+/** Shows a token's secret for the only time, along with a curl command for testing it. */
 export function SecretDialog({ id, secret, onClose }: { id: string; secret: string; onClose: () => void }) {
   const t = useT();
   const url = `${window.location.origin}/api2/json/version`;

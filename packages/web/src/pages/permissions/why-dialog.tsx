@@ -23,7 +23,10 @@ const effectTexts: Readonly<Record<Rule['effect'], PlainKey>> = {
   'not-propagated': 'rights.effect.not-propagated',
 };
 
-/** Privileges whose names begin so are the first that people ask about on such a path. */
+/**
+ * Maps an ACL path to the prefix of the privileges that are most relevant to it. Those privileges are listed
+ * first.
+ */
 const starts: readonly (readonly [path: RegExp, start: string])[] = [
   [/^\/vms/, 'VM.'],
   [/^\/pool/, 'VM.'],
@@ -40,7 +43,10 @@ function orderedFor(path: string): string[] {
   return [...privileges.filter(isFirst), ...privileges.filter((one) => !isFirst(one))];
 }
 
-/** One privilege of one user or token on a path: yes or no, the rules behind it, and what would help. */
+/**
+ * Explains whether a user or token has a privilege on a path, which ACL entries decide it, and how to grant
+ * it.
+ */
 export function WhyDialog(props: { userid: string; path: string; onClose: () => void }) {
   const t = useT();
   const { userid, path } = props;

@@ -30,7 +30,7 @@ const RestoreVolumeDialog = lazyPage('guests', () => import('./restore-volume-di
 const VolumeNotesDialog = lazy(() => import('./volume-notes-dialog.tsx'));
 const RemoveVolumeDialog = lazy(() => import('./remove-volume-dialog.tsx'));
 
-/** Content that comes in as a file. */
+/** Content types that can be uploaded as a file. */
 const uploadable = ['iso', 'vztmpl', 'import'] as const;
 type Uploadable = (typeof uploadable)[number];
 
@@ -46,7 +46,10 @@ const emptyTexts: Readonly<Record<ContentType, PlainKey>> = {
 
 const TemplateDialog = lazyPage('guests', () => import('../../forms/templates/template-dialog.tsx'));
 
-/** What a guest can be made of: where, under which name the volume is given, and what the link says. */
+/**
+ * Content types from which a guest can be created, with the wizard's path, the query parameter for the
+ * volume, and the link text.
+ */
 const uses: Readonly<
   Partial<Record<ContentType, { readonly path: string; readonly param: string; readonly title: PlainKey }>>
 > = {
@@ -58,7 +61,7 @@ type Open =
   | { readonly dialog: 'upload' | 'download' | 'template' }
   | { readonly dialog: 'copy' | 'remove' | 'restore' | 'notes'; readonly volume: Volume };
 
-/** What a storage holds of one kind, with upload, download and removal. */
+/** Lists the volumes of one content type on a storage, with actions to upload, download and remove them. */
 export function StorageContent({
   node,
   storage,
@@ -158,7 +161,7 @@ export function StorageContent({
       width: content === 'backup' ? '13rem' : '10rem',
       wide: true,
       sort: (volume) => volume.ctime,
-      // A restore point is chosen by its date.
+      // Show an absolute date for backups, because users choose a restore point by date.
       render: ({ ctime }) =>
         !ctime ? '–' : content === 'backup' ? format.dateTime(ctime) : <Time at={ctime} />,
     },
@@ -271,7 +274,7 @@ export function StorageContent({
   );
 }
 
-/** The guest that a volume belongs to, with the way to its page while there is one. */
+/** Shows the VMID of a volume's owner, as a link if the guest still exists. */
 function Owner({ vmid }: { vmid: number }) {
   const { guest } = useGuest(vmid);
   return guest ? <Link to={pathOf(guest)}>{vmid}</Link> : vmid;

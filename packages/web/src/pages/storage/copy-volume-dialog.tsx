@@ -10,7 +10,7 @@ import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 
-/** A file to another storage or node, or under another name. */
+/** Dialog for copying or moving a file to another storage, node or file name. */
 export default function CopyVolumeDialog(props: {
   node: string;
   storage: string;
@@ -25,7 +25,8 @@ export default function CopyVolumeDialog(props: {
   const [target, setTarget] = useState(node);
   const { storages } = useStorages(target, content);
   const [wanted, setWanted] = useState('');
-  // The most likely wish: the same file somewhere else.
+  // Default to a storage other than the source, because users usually want the same file in a different
+  // location.
   const chosen =
     storages.find((one) => one.storage === wanted) ??
     storages.find((one) => target !== node || one.storage !== storage) ??

@@ -14,7 +14,10 @@ import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 
-/** A file from the web into the storage: the node asks for its name and size first, then fetches it as a task. */
+/**
+ * Dialog for downloading a file from a URL to a storage. The node first queries the file's name and size,
+ * then downloads it in a task.
+ */
 export default function DownloadDialog(props: {
   node: string;
   storage: string;
@@ -87,7 +90,7 @@ export default function DownloadDialog(props: {
       />
       {askError ? <ErrorNotice title={t('download.queryFailed')} error={askError} /> : null}
       <div className="ry-inline-action">
-        {/* Enter asks first, and starts the download once the answer is there. */}
+        {/* Pressing Enter queries the URL first. Once the metadata has arrived, Enter starts the download. */}
         <Button
           type={found ? 'button' : 'submit'}
           variant="secondary"

@@ -4,7 +4,7 @@ import { guestState } from '../../api/rows.ts';
 import type { Volume } from '../../api/volumes.ts';
 import RestoreDialog from '../guest/backups/restore-dialog.tsx';
 
-/** Restores a backup of any guest, also of one that is gone or that runs on another node. */
+/** Dialog for restoring a backup of any guest, including a guest that was removed or is on another node. */
 export default function RestoreVolumeDialog(props: { node: string; volume: Volume; onClose: () => void }) {
   const { node, volume, onClose } = props;
   const vmid = volume.vmid ?? 0;

@@ -18,7 +18,7 @@ const ObjectPermissions = lazyPage('rights', () => import('../permissions/object
 
 const StorageActions = lazy(() => import('../datacenter/storage/storage-actions.tsx'));
 
-/** Of the datacenter's definition behind the storage. */
+/** Menu for editing or removing the datacenter-level definition of the storage. */
 function DefinitionActions({ storage }: { storage: string }) {
   const navigate = useNavigate();
   const { data } = useCall(storageList, {});

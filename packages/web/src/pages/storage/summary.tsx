@@ -115,7 +115,10 @@ const spaceSeries = (t: Translate) => [
   { key: 'total', label: t('plot.total') },
 ];
 
-/** `Full in about 23 days`, from the growth of the last month; nothing while it does not grow. */
+/**
+ * Returns a forecast such as `Full in about 23 days`, based on the growth over the last month. Returns
+ * undefined if usage is not growing.
+ */
 function useForecast(node: string, storage: string, free: number | undefined): string | undefined {
   const t = useT();
   const { data } = useCall(storageRrddata, { node, storage, timeframe: 'month' });

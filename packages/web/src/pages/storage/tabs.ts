@@ -2,7 +2,7 @@ import type { ContentType } from '../../api/volumes.ts';
 import type { PageTab } from '../../components/object-page.tsx';
 import type { PlainKey, Translate } from '../../i18n/index.ts';
 
-/** Content types in the order of their tabs. */
+/** Content types in tab order. */
 export const contentTypes: readonly { readonly type: ContentType; readonly title: PlainKey }[] = [
   { type: 'iso', title: 'content.iso' },
   { type: 'images', title: 'content.images' },
@@ -13,7 +13,7 @@ export const contentTypes: readonly { readonly type: ContentType; readonly title
   { type: 'import', title: 'content.import' },
 ];
 
-/** A tab for each content type that the storage takes, between what it is and who may use it. */
+/** Returns the tabs of a storage: Summary, one tab per enabled content type, and Permissions. */
 export function storageTabs(t: Translate, content: string): PageTab[] {
   const allowed = content.split(',');
   return [

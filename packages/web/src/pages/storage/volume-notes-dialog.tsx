@@ -7,7 +7,7 @@ import { AreaField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** Changes what is noted on a backup. */
+/** Dialog for editing the notes of a backup. */
 export default function VolumeNotesDialog(props: {
   node: string;
   storage: string;

@@ -1,7 +1,7 @@
 /**
- * What the create-container wizard has been told so far, and what becomes of it: the parameters of the API call, the
- * equivalent command, and problems by field. Pure, so that it is tested without a browser. Numbers stay the texts that
- * were typed.
+ * State of the create-container wizard, and the functions that convert it to API parameters and the
+ * equivalent command. The module is pure so that it can be tested without a browser. Numbers are stored as
+ * the strings that the user typed.
  */
 import { commandLine } from '../command-line.ts';
 import type { GuestDraft } from '../wizard-state.ts';
@@ -10,19 +10,19 @@ export const mountOptions = ['noatime', 'lazytime', 'discard', 'nodev', 'noexec'
 
 export interface VolumeDraft {
   readonly storage: string;
-  /** GiB. */
+  /** Size in GiB. */
   readonly size: string;
-  /** '' leaves it to the file system. */
+  /** '' uses the file system's default. */
   readonly acl: '' | '1' | '0';
   readonly quota: boolean;
   readonly mountoptions: readonly (typeof mountOptions)[number][];
 }
 
 export interface MountDraft extends VolumeDraft {
-  /** A new volume, or a directory of the node. */
+  /** Whether to create a new volume or bind-mount a host directory. */
   readonly source: 'volume' | 'directory';
   readonly directory: string;
-  /** Where it stands in the container. */
+  /** Mount path inside the container. */
   readonly path: string;
   readonly backup: boolean;
   readonly ro: boolean;
@@ -34,7 +34,7 @@ export interface NetDeviceDraft {
   readonly hwaddr: string;
   readonly tag: string;
   readonly firewall: boolean;
-  /** MB/s. */
+  /** Rate limit in MB/s. */
   readonly rate: string;
   readonly mtu: string;
   readonly ipMode: 'none' | 'dhcp' | 'static';
@@ -51,17 +51,17 @@ export interface ContainerDraft extends GuestDraft {
   readonly nesting: boolean;
   readonly password: string;
   readonly passwordAgain: string;
-  /** A key a line. */
+  /** One key per line. */
   readonly sshKeys: string;
-  /** Volume id. */
+  /** Volume ID of the template. */
   readonly template: string;
   readonly rootfs: VolumeDraft;
   readonly mounts: readonly MountDraft[];
-  /** '' for all of the node. */
+  /** '' means all cores of the node. */
   readonly cores: string;
   readonly cpulimit: string;
   readonly cpuunits: string;
-  /** MiB. */
+  /** Swap size in MiB. */
   readonly swap: string;
   readonly nics: readonly NetDeviceDraft[];
   readonly searchdomain: string;
@@ -97,7 +97,10 @@ export const emptyNetDevice: NetDeviceDraft = {
   gw6: '',
 };
 
-/** Defaults with which a template and Next, Next, Create are enough. */
+/**
+ * Default draft. The defaults are chosen so that the user can pick a template and click through the remaining
+ * steps.
+ */
 export const emptyContainer: ContainerDraft = {
   node: '',
   vmid: '',
@@ -126,7 +129,7 @@ export const emptyContainer: ContainerDraft = {
   nameserver: '',
 };
 
-/** A name like eth1 that no network device has yet. */
+/** Returns a new network device with an unused name such as eth1 and the same bridge as the last device. */
 export function nextNetDevice(nics: readonly NetDeviceDraft[]): NetDeviceDraft {
   const used = new Set(nics.map((nic) => nic.name));
   let index = nics.length;
@@ -163,7 +166,7 @@ export function mountText(mount: MountDraft): string {
     ['mp', mount.path.trim()],
     ['backup', on(mount.backup && !bind)],
     ['ro', on(mount.ro)],
-    // The node says how its own directories are mounted.
+    // A bind mount inherits its mount options from the host.
     ...(bind ? [] : volumeOptions(mount)),
   ]);
 }
@@ -184,7 +187,7 @@ export function netDeviceText(nic: NetDeviceDraft): string {
   ]);
 }
 
-/** Lines with a key; comments and empty ones of a file are none. */
+/** Returns the key lines, skipping comments and blank lines. */
 export function keyLines(keys: string): string[] {
   return keys
     .split('\n')
@@ -195,12 +198,15 @@ export function keyLines(keys: string): string[] {
 export const hasLogin = ({ password, sshKeys }: ContainerDraft): boolean =>
   password !== '' || keyLines(sshKeys).length > 0;
 
-/** OCI images are kept as plain tar archives; often there is no system in them that anybody logs in to. */
+/**
+ * Returns whether the template is an OCI image, which is stored as a plain tar archive. Such images often
+ * contain no system to log in to.
+ */
 export const isApplication = (template: string): boolean => template.endsWith('.tar');
 
-/** The parameters of `POST /nodes/{node}/lxc`, in the order in which a person would name them. */
+/** Returns the parameters of `POST /nodes/{node}/lxc`, ordered for readability. */
 export function createParams(draft: ContainerDraft): Record<string, string> {
-  // Quotas need a root that is the node's.
+  // Quotas require a privileged container.
   const own = <V extends VolumeDraft>(volume: V): V => ({
     ...volume,
     quota: volume.quota && !draft.unprivileged,
@@ -232,7 +238,7 @@ export function createParams(draft: ContainerDraft): Record<string, string> {
   return Object.fromEntries(options.filter(([, value]) => value !== ''));
 }
 
-/** The same on the command line, without the password. */
+/** Returns the equivalent `pct` command, without the password. */
 export function commandOf(draft: ContainerDraft): string {
   const { password: _, ...params } = createParams(draft);
   return commandLine('pct', params);

@@ -4,7 +4,7 @@ import { SshKeysField } from '../../ssh-keys-field.tsx';
 import { problemText } from '../wizard-state.ts';
 import { useContainer } from './container-model.ts';
 
-/** How root gets in: a password, keys, or both. */
+/** Fields for the root password and SSH keys. */
 export function LoginFields() {
   const t = useT();
   const { draft, change, problems } = useContainer();

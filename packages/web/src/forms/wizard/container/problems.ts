@@ -1,4 +1,4 @@
-/** What is wrong with a container's draft, before anybody asks the server. */
+/** Client-side validation of a container draft. */
 import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcNetFields, mountPointFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -19,7 +19,10 @@ import {
   type VolumeDraft,
 } from './draft.ts';
 
-/** Problems by parameter, those of volumes and network devices by `rootfs.size`, `mp0.path`, `net0.ip`. */
+/**
+ * Returns validation errors by parameter name. Volumes and network devices use keys such as `rootfs.size`,
+ * `mp0.path` and `net0.ip`.
+ */
 export function problemsOf(draft: ContainerDraft, node: NodeSize = {}): Problems {
   const tooMany = node.cpus !== undefined && Number(draft.cores) > node.cpus;
   const cpus: Problems = tooMany ? { cores: formProblems.tooManyCpus(node.cpus) } : {};
@@ -39,7 +42,7 @@ function loginProblems(draft: ContainerDraft): Problems {
   const { password, passwordAgain, sshKeys, template } = draft;
   const bad = keyLines(sshKeys).find((line) => !isSshKey(line));
   return {
-    // A system opens at a login; an application needs none.
+    // A system container boots to a login prompt and needs credentials. An application container does not.
     ...(hasLogin(draft) || isApplication(template) ? {} : { password: formProblems.noLogin }),
     ...(password === passwordAgain ? {} : { passwordAgain: formProblems.passwordsDiffer }),
     ...(bad === undefined ? {} : { 'ssh-public-keys': formProblems.notSshKey }),

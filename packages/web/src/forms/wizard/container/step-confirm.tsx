@@ -15,7 +15,7 @@ import {
   type NetDeviceDraft,
 } from './draft.ts';
 
-/** What will be made, in words and as the equivalent call. */
+/** Shows a summary of the container and the equivalent API call. */
 export function ConfirmStep() {
   const t = useT();
   const wizard = useContainer();
@@ -35,7 +35,7 @@ export function ConfirmStep() {
   );
 }
 
-/** The container as it will be. */
+/** Summary of the container that will be created. */
 export function ContainerFacts() {
   const t = useT();
   const format = useFormat();
@@ -76,7 +76,7 @@ function isolationText({ unprivileged, nesting }: ContainerDraft, t: Translate):
   return nesting ? `${kind}, ${t('newct.withNesting')}` : kind;
 }
 
-/** Says what there is for root to log in with, never the password itself. */
+/** Describes the login methods configured for root, without revealing the password. */
 function loginText({ password, sshKeys }: ContainerDraft, t: Translate): string {
   const keys = keyLines(sshKeys).length;
   const ways = [

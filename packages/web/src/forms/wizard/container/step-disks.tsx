@@ -33,7 +33,7 @@ export function DisksStep() {
       </fieldset>
       {draft.mounts.map((mount, index) => (
         <MountFields
-          // biome-ignore lint/suspicious/noArrayIndexKey: a mount point is its place
+          // biome-ignore lint/suspicious/noArrayIndexKey: mount points are identified by their index
           key={index}
           name={`mp${index}`}
           mount={mount}
@@ -142,7 +142,7 @@ interface VolumeProps {
   readonly onChange: (part: Partial<VolumeDraft>) => void;
 }
 
-/** Storage and size of a new volume. */
+/** Storage and size fields for a new volume. */
 function VolumeFields({ name, volume, onChange }: VolumeProps) {
   const t = useT();
   const format = useFormat();
@@ -177,7 +177,7 @@ function VolumeFields({ name, volume, onChange }: VolumeProps) {
   );
 }
 
-/** How a volume is mounted. */
+/** Advanced mount options for a volume. */
 function VolumeOptions({ name, volume, onChange }: VolumeProps) {
   const t = useT();
   const { draft } = useContainer();

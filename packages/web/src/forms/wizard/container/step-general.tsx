@@ -27,13 +27,13 @@ export function GeneralStep() {
   );
 }
 
-/** How much the container is kept away from its node. */
+/** Fields that control the container's isolation from the host. */
 function Isolation() {
   const t = useT();
   const { draft, change } = useContainer();
   const isRoot = useSession()?.username === 'root@pam';
   const mayPrivileged = may('dc', 'Sys.Modify');
-  // Features of a privileged container are root's to give.
+  // Only root@pam may set features on a privileged container.
   const mayNest = draft.unprivileged || isRoot;
   return (
     <>

@@ -20,7 +20,7 @@ export function NetworkStep() {
       {draft.nics.length === 0 ? <Empty title={t('wizard.noNics')}>{t('wizard.noNicsBody')}</Empty> : null}
       {draft.nics.map((nic, index) => (
         <NetDeviceFields
-          // biome-ignore lint/suspicious/noArrayIndexKey: a network device is its place
+          // biome-ignore lint/suspicious/noArrayIndexKey: network devices are identified by their index
           key={index}
           id={`net${index}`}
           nic={nic}
@@ -91,7 +91,7 @@ function NetDeviceFields(props: NetDeviceProps & { onRemove: () => void }) {
   );
 }
 
-/** How the network device gets its addresses, and those that are given by hand. */
+/** Fields for the IPv4 and IPv6 modes and any static addresses. */
 function AddressFields({ id, nic, onChange }: NetDeviceProps) {
   const t = useT();
   return (

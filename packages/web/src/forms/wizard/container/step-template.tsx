@@ -11,7 +11,7 @@ import { LoginFields } from './login-fields.tsx';
 
 const TemplateDialog = lazy(() => import('../../templates/template-dialog.tsx'));
 
-/** Where there is one template only, nobody has to choose it. */
+/** Preselects the template if the node has exactly one. */
 export function useOnlyTemplate(): void {
   const { draft, change } = useContainer();
   const { volumes, loaded } = useVolumes(draft.node, 'vztmpl');

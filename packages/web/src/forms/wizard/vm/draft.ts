@@ -1,6 +1,7 @@
 /**
- * What the create-VM wizard has been told so far, and what becomes of it: the parameters of the API call, the equivalent
- * command, and problems by field. Pure, so that it is tested without a browser. Numbers stay the texts that were typed.
+ * State of the create-VM wizard, and the functions that convert it to API parameters, the equivalent command
+ * and validation errors. The module is pure so that it can be tested without a browser. Numbers are stored as
+ * the strings that the user typed.
  */
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
@@ -14,9 +15,9 @@ export type OsType = 'l26' | 'win11' | 'win10' | 'win8' | 'other';
 export interface DiskDraft {
   readonly bus: 'scsi' | 'virtio' | 'sata' | 'ide';
   readonly storage: string;
-  /** GiB. */
+  /** Size in GiB. */
   readonly size: string;
-  /** '' lets the storage choose. */
+  /** '' uses the storage's default format. */
   readonly format: '' | 'raw' | 'qcow2' | 'luks';
   readonly discard: boolean;
   readonly ssd: boolean;
@@ -25,7 +26,7 @@ export interface DiskDraft {
 
 export interface NicDraft {
   readonly model: 'virtio' | 'e1000e' | 'e1000' | 'rtl8139' | 'vmxnet3';
-  /** '' is user networking: NAT inside QEMU. */
+  /** Bridge name, or '' for user-mode networking (NAT inside QEMU). */
   readonly bridge: string;
   readonly tag: string;
   readonly mac: string;
@@ -37,7 +38,7 @@ export interface Draft extends GuestDraft {
   readonly media: 'iso' | 'none';
   readonly iso: string;
   readonly ostype: OsType;
-  /** False until the person chose: the name of the image decides then. */
+  /** Whether the user has selected an OS type. Until then, the type is guessed from the ISO file name. */
   readonly ostypeChosen: boolean;
   readonly machine: 'q35' | 'pc';
   readonly bios: 'seabios' | 'ovmf';
@@ -51,7 +52,7 @@ export interface Draft extends GuestDraft {
   readonly sockets: string;
   readonly cores: string;
   readonly cpu: string;
-  /** MiB; '' keeps all memory. */
+  /** Minimum memory in MiB. '' means the full memory size. */
   readonly balloon: string;
   readonly ballooning: boolean;
   readonly nics: readonly NicDraft[];
@@ -71,7 +72,7 @@ export const defaultDisk: DiskDraft = {
 
 export const defaultNic: NicDraft = { model: 'virtio', bridge: '', tag: '', mac: '', firewall: false };
 
-/** Defaults with which Next, Next, Create works for a current Linux. */
+/** Default draft. The defaults suit a current Linux, so the user can click through the steps. */
 export const emptyDraft: Draft = {
   node: '',
   vmid: '',
@@ -105,8 +106,9 @@ export const emptyDraft: Draft = {
 };
 
 /**
- * Windows has no drivers for virtio on its medium: SATA and e1000e install without any, and Windows 11 wants UEFI and
- * more memory. A choice by the person is kept when it is not the other family's default.
+ * Sets the OS type and adjusts the device defaults. Windows installation media have no virtio drivers, so
+ * Windows gets SATA and e1000e. Windows 11 also needs UEFI and more memory. Values that differ from the other
+ * OS family's defaults are treated as user choices and preserved.
  */
 export function withOsType(draft: Draft, ostype: OsType): Draft {
   const windows = ostype.startsWith('win');
@@ -125,7 +127,7 @@ export function withOsType(draft: Draft, ostype: OsType): Draft {
   };
 }
 
-/** Another image: its name tells Windows from the rest, as long as nobody chose the system by hand. */
+/** Sets the ISO image. Unless the user has selected an OS type, also guesses the type from the file name. */
 export function withIso(draft: Draft, iso: string): Draft {
   const next = { ...draft, iso };
   return draft.ostypeChosen ? next : withOsType(next, guessOsType(iso));
@@ -133,7 +135,7 @@ export function withIso(draft: Draft, iso: string): Draft {
 
 function guessOsType(iso: string): OsType {
   const name = iso.toLowerCase();
-  // The medium with drivers for Windows is not Windows.
+  // Do not mistake the virtio-win driver ISO for Windows.
   if (name.includes('virtio') || !/(?<![a-z])win|server.?20(12|16|19|22|25)/.test(name)) return 'l26';
   if (/win(dows)?[-_. ]?11|20(22|25)/.test(name)) return 'win11';
   if (/win(dows)?[-_. ]?10|20(16|19)/.test(name)) return 'win10';
@@ -157,7 +159,7 @@ function nicText(nic: NicDraft): string {
   return options.join(',');
 }
 
-/** Disk keys in the order of the list; the CD-ROM has ide2, so IDE disks leave it out. */
+/** Returns the config key for each disk, in order. IDE disks skip ide2 if the CD-ROM uses it. */
 export function diskKeys(disks: readonly DiskDraft[], withCdrom: boolean): string[] {
   const used: Record<string, number> = {};
   return disks.map((disk) => {
@@ -170,7 +172,7 @@ export function diskKeys(disks: readonly DiskDraft[], withCdrom: boolean): strin
 
 const hasCdrom = (draft: Draft) => draft.media === 'iso' && draft.iso !== '';
 
-/** The parameters of `POST /nodes/{node}/qemu`, in the order in which a person would name them. */
+/** Returns the parameters of `POST /nodes/{node}/qemu`, ordered for readability. */
 export function createParams(draft: Draft): Record<string, string> {
   const params: Record<string, string> = { node: draft.node, vmid: draft.vmid.trim() };
   const set = (key: string, value: string) => {
@@ -213,7 +215,7 @@ export function createParams(draft: Draft): Record<string, string> {
   return params;
 }
 
-/** The same on the command line. */
+/** Returns the equivalent `qm` command. */
 export const commandOf = (draft: Draft): string => commandLine('qm', createParams(draft));
 
 const stepOfKey: readonly (readonly [RegExp, StepKey])[] = [
@@ -226,12 +228,15 @@ const stepOfKey: readonly (readonly [RegExp, StepKey])[] = [
   [/^net\d+$/, 'network'],
 ];
 
-/** The step on which a parameter stands; what the API refuses is shown there. */
+/** Returns the wizard step that contains a parameter. API errors for the parameter are shown on that step. */
 export function stepOf(key: string): StepKey {
   return stepOfKey.find(([pattern]) => pattern.test(key))?.[1] ?? 'general';
 }
 
-/** Problems by parameter: those of the API's own schema, choices still to be made, and what the node could never start. */
+/**
+ * Returns validation errors by parameter name. Covers API schema violations, missing choices and sizes that
+ * exceed the node's capacity.
+ */
 export function problemsOf(draft: Draft, node: NodeSize = {}): Problems {
   const problems: Record<string, AnyText> = { ...sizeProblems(draft, node) };
   const keys = diskKeys(draft.disks, hasCdrom(draft));

@@ -6,7 +6,7 @@ import { Obstacles, SameElsewhere, StartField } from '../confirm-parts.tsx';
 import { commandOf, createParams, diskKeys } from './draft.ts';
 import { useWizard, vmModel } from './vm-model.ts';
 
-/** What will be made, in words and as the equivalent command. */
+/** Shows a summary of the VM and the equivalent command. */
 export function ConfirmStep() {
   const wizard = useWizard();
   const { draft } = wizard;
@@ -20,7 +20,7 @@ export function ConfirmStep() {
   );
 }
 
-/** The VM as it will be. */
+/** Summary of the VM that will be created. */
 export function VmFacts() {
   const t = useT();
   const format = useFormat();

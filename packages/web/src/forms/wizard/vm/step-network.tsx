@@ -16,7 +16,7 @@ export function NetworkStep() {
       {draft.nics.length === 0 ? <Empty title={t('wizard.noNics')}>{t('wizard.noNicsBody')}</Empty> : null}
       {draft.nics.map((nic, index) => (
         <NicFields
-          // biome-ignore lint/suspicious/noArrayIndexKey: a network device is its place
+          // biome-ignore lint/suspicious/noArrayIndexKey: network devices are identified by their index
           key={index}
           name={`net${index}`}
           nic={nic}

@@ -12,7 +12,9 @@ const UploadDialog = lazy(() =>
   import('../../upload-dialog.tsx').then((all) => ({ default: all.UploadDialog })),
 );
 
-/** The image that came last is the one that is wanted most often; a choice by the person stays. */
+/**
+ * Preselects the newest ISO image, which is the most likely choice. Does not override the user's selection.
+ */
 export function useNewestIso(): void {
   const { draft, change } = useWizard();
   const { volumes, loaded } = useVolumes(draft.node, 'iso');

@@ -1,4 +1,4 @@
-/** Users, permissions, logins. */
+/** Japanese messages about users, permissions and logins. */
 export const access = {
   'access.baseDnMissing':
     'レルム「{0}」: ディレクトリからルートを取得できないため、base_dn を設定してください。',

@@ -1,4 +1,6 @@
-/** What root@pam approves, and what belongs to other guests. */
+/**
+ * Japanese messages about settings that need root@pam's approval and resources that belong to other guests.
+ */
 export const approval = {
   'approval.addressOutOfReach':
     'このノードから「{0}」に接続させる権限がありません。ノードに対する Sys.Modify、またはデータセンターのオプション url-reach の変更が必要です。',

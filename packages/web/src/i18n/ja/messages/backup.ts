@@ -1,4 +1,4 @@
-/** Backups and restores. */
+/** Japanese messages about backups and restores. */
 export const backup = {
   'backup.archiveSize': 'アーカイブのサイズ: {0}',
   'backup.archiveStarts': 'vzdump アーカイブ「{0}/{1}」を作成しています',

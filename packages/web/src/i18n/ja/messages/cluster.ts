@@ -1,4 +1,4 @@
-/** The cluster and its configuration. */
+/** Japanese messages about the cluster and its configuration. */
 export const cluster = {
   'cluster.alreadyMember': 'このノードはすでにクラスタに参加しています。',
   'cluster.badJoinToken':

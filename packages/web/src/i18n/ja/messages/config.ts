@@ -1,4 +1,4 @@
-/** Configuration of guests and of the cluster. */
+/** Japanese messages about guest and cluster config. */
 export const config = {
   'config.modified': '設定が別のユーザーによって変更されました。再読み込みしてからやり直してください。',
   'config.noSpace':

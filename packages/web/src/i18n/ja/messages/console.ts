@@ -1,4 +1,4 @@
-/** Consoles. */
+/** Japanese messages about consoles. */
 export const console = {
   'console.noSerialPort':
     'VM {0} にはシリアルコンソールがありません。シリアルポート (serial0: socket) を追加して、仮想マシンを再起動してください。',

@@ -1,4 +1,4 @@
-/** Disks of a node. */
+/** Japanese messages about node disks. */
 export const disk = {
   'disk.busy': '{0} ({1}) は使用中です: {2}',
   'disk.evenNumber': 'raid10 には偶数台のディスクが必要です。',

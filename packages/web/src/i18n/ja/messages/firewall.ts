@@ -1,4 +1,4 @@
-/** Firewall: rules, security groups, aliases and IP sets. */
+/** Japanese messages about firewall rules, security groups, aliases and IP sets. */
 export const firewall = {
   'firewall.groupExists': 'セキュリティグループ「{0}」はすでに存在します。',
   'firewall.noGroup': 'セキュリティグループ「{0}」は存在しません。',

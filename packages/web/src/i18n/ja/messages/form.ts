@@ -1,4 +1,4 @@
-/** What forms of the Web UI check themselves. */
+/** Japanese messages for client-side form validation in the web UI. */
 export const form = {
   'form.balloonAboveMemory': '最小メモリはメモリ以下にしてください。',
   'form.nameTaken': '同じ名前のネットワークデバイスがすでにあります。',

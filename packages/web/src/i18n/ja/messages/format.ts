@@ -1,4 +1,4 @@
-/** Kinds of values, and what is wrong with one. */
+/** Japanese names of value formats and their validation errors. */
 export const format = {
   'format.absolutePath': '/ で始まるパス',
   'format.address': 'IP アドレスまたはホスト名',

@@ -1,4 +1,4 @@
-/** Guests of both kinds: configuration, copies, disks. */
+/** Japanese messages about config, clones and disks that apply to both VMs and containers. */
 export const guest = {
   'guest.alreadyTemplate': '{0} はすでにテンプレートです。',
   'guest.baseMade': '「{0}」をベースイメージ「{1}」に変換しました',

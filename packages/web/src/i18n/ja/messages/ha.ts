@@ -1,4 +1,4 @@
-/** High availability. */
+/** Japanese messages about high availability. */
 export const ha = {
   'ha.adviceNoCluster': 'このノードはクラスタに参加していないため、ゲストを別のノードで起動できません',
   'ha.adviceOnlyNode': 'クラスタには、このゲストを実行できるほかのノードがありません',

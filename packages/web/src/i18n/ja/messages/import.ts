@@ -1,4 +1,4 @@
-/** Imports of disk images and virtual machines. */
+/** Japanese messages about importing disk images and VMs. */
 export const imports = {
   'import.backingFile': 'バッキングファイルが必要です。先に「qemu-img convert」で 1 つにまとめてください。',
   'import.compressed': 'ディスクが {0} で圧縮されています。先に展開してください。',

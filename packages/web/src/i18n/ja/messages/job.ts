@@ -1,4 +1,4 @@
-/** Jobs that run at set times. */
+/** Japanese messages about scheduled jobs. */
 export const job = {
   'job.exists': 'ジョブ「{0}」はすでに存在します。',
   'job.missing': 'ジョブ「{0}」は存在しません。',

@@ -1,4 +1,4 @@
-/** Why guests run with KVM or without. */
+/** Japanese messages that explain whether KVM is used and why. */
 export const kvm = {
   'kvm.works': 'テスト用ゲストは {0} で {1} ミリ秒で 64 ビットモードに到達しました',
   'kvm.noDevice':

@@ -1,4 +1,4 @@
-/** Containers. */
+/** Japanese messages about containers. */
 export const lxc = {
   'lxc.noFreezer': 'このノードには cgroup の freezer がないため、コンテナを一時停止できません。',
   'lxc.freezeTimeout': '{0} 秒以内に停止できないプロセスがありました。',

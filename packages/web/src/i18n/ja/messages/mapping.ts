@@ -1,4 +1,4 @@
-/** Resource mappings. */
+/** Japanese messages about resource mappings. */
 export const mapping = {
   'mapping.exists': 'ID「{1}」のマッピングはすでに存在します。',
   'mapping.missing': 'マッピング「{0}」({1}) は存在しません。',

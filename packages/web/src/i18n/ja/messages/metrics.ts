@@ -1,4 +1,4 @@
-/** Measurements and their graphs. */
+/** Japanese messages about metrics and their graphs. */
 export const metrics = {
   'metrics.noSource': 'データソースを 1 つ以上指定してください (例: cpu)。',
   'metrics.tooManySources': '1 つのグラフに表示できるデータソースは {0} 個までです。',

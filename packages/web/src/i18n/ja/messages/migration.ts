@@ -1,4 +1,4 @@
-/** Guests that move to another node. */
+/** Japanese messages about guest migration between nodes. */
 export const migration = {
   'migration.boundResources':
     '仮想マシンがこのノードのデバイスを使用しているため、マイグレーションできません: {0}。先にシャットダウンするか、デバイスを切り離してください。',

@@ -1,4 +1,4 @@
-/** Bridges, VLANs and network devices of guests on the node. */
+/** Japanese messages about bridges, VLANs and guest network devices on the node. */
 export const network = {
   'network.vmidTooLong':
     'VMID {0} は長すぎるため、ネットワークデバイス net{1} を作成できません。「{2}」は 15 文字を超えています。',

@@ -1,4 +1,4 @@
-/** The state of a node. */
+/** Japanese messages about node status. */
 export const node = {
   'node.refused': 'ノードからの応答: {0}',
   'node.diskFull':

@@ -1,4 +1,4 @@
-/** Notifications by email. */
+/** Japanese messages about email notifications. */
 export const notification = {
   'notification.badRule': '「{0}」は有効なルールではありません。例: {1}',
   'notification.exists': '「{0}」はすでに存在します',

@@ -1,4 +1,4 @@
-/** Checks of parameters. */
+/** Japanese messages for parameter validation. */
 export const parameter = {
   'parameter.duplicateKey': 'キー {0} が重複しています。',
   'parameter.failed': 'パラメータが正しくありません。',

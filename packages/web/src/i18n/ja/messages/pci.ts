@@ -1,4 +1,4 @@
-/** PCI devices for guests. */
+/** Japanese messages about PCI passthrough. */
 export const pci = {
   'pci.driverNotLoaded': 'カーネルモジュール {0} を読み込めませんでした: {1}',
   'pci.missing': 'このノードに PCI デバイス {0} はありません。',

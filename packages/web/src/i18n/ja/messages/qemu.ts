@@ -1,4 +1,4 @@
-/** Virtual machines. */
+/** Japanese messages about VMs. */
 export const qemu = {
   'qemu.addressableMemory':
     'メモリのホットプラグを使用する場合、ゲストの CPU が扱えるメモリは {0} MiB までです。cpu: host にするか phys-bits を大きくしてください。',

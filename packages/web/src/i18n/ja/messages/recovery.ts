@@ -1,4 +1,4 @@
-/** Copies of a node's configuration, and their key. */
+/** Japanese messages about node config backups and the recovery key. */
 export const recovery = {
   'recovery.noKey': 'リカバリキーではありません。リカバリキーは 52 文字の英数字です。',
   'recovery.notSealed': '「{0}」はノードのコピーではありません。',

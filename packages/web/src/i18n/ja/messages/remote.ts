@@ -1,4 +1,4 @@
-/** Guests that move between clusters. */
+/** Japanese messages about guest migration between clusters. */
 export const remote = {
   'remote.commandFailed': '移動先のクラスタからの報告: {0}',
   'remote.connected': '移動先のクラスタに接続しました (プロトコルのバージョン {0})',

@@ -1,4 +1,4 @@
-/** Copies of guests on other nodes. */
+/** Japanese messages about guest replication. */
 export const replication = {
   'replication.copyNotWhole':
     '{1} {2} のディスク {0} のコピーは、レプリケーションが途中で終わったため不完全です。元のノードにマイグレーションして戻すか、バックアップからリストアしてください。',

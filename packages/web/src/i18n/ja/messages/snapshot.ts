@@ -1,4 +1,4 @@
-/** Snapshots of guests. */
+/** Japanese messages about guest snapshots. */
 export const snapshot = {
   'snapshot.missing': 'スナップショット「{0}」は存在しません。',
   'snapshot.invalidName': '「{0}」はスナップショット名として使用できません。',

@@ -1,4 +1,4 @@
-/** SSH keys. */
+/** Japanese messages about SSH keys. */
 export const sshKeys = {
   'sshKeys.encoding': '鍵が URL エンコードされた UTF-8 ではありません。',
   'sshKeys.noKey':

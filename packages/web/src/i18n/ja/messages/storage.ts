@@ -1,4 +1,4 @@
-/** Storages and volumes. */
+/** Japanese messages about storages and volumes. */
 export const storage = {
   'storage.baseImage': '「{0}」はベースイメージなので変更できません。',
   'storage.baseInUse': 'ベースボリューム「{0}」は、リンククローン「{1}」が使用中です。',

@@ -1,4 +1,4 @@
-/** Tasks and locks. */
+/** Japanese messages about tasks and locks. */
 export const task = {
   'task.locked':
     '「{0}」をロックできませんでした (タイムアウト)。{1} が使用しています。そのタスクの終了を待つか、タスクを停止してください。',

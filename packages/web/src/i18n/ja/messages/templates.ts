@@ -1,4 +1,4 @@
-/** Container templates. */
+/** Japanese messages about container templates. */
 export const templates = {
   'templates.badSignature': '一覧 {0} は、「{1}」の鍵で署名されていません: {2}',
   'templates.caddy': 'Caddy: HTTPS 証明書を自動で取得する Web サーバ',

@@ -1,4 +1,4 @@
-/** Uploads of files. */
+/** Japanese messages about file uploads and downloads. */
 export const upload = {
   'upload.malformed': 'アップロードのデータが multipart/form-data として正しくありません。',
   'upload.timeout': 'ファイルが送信される前にタイムアウトしました。もう一度アップロードしてください。',

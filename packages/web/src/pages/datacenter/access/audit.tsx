@@ -1,4 +1,4 @@
-/** The audit log with its filters. */
+/** The audit log page and its filters. */
 
 import { Button, FormSelect, FormSelectOption, SearchInput } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';

@@ -1,4 +1,4 @@
-/** Changing users and groups, and the second factors of somebody else. */
+/** Dialogs for editing users and groups and for managing another user's second factors. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { groupList, groupUpdate, userList, userUpdate } from '@ryokan/api/methods/access/access.ts';
 import { tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
@@ -14,7 +14,10 @@ import { type PlainKey, useT } from '../../../i18n/index.ts';
 type User = ResultOf<typeof userList>[number];
 type Group = ResultOf<typeof groupList>[number];
 
-/** `2027-03-31` of seconds since the epoch, by the clock of the browser; '' for never. */
+/**
+ * Formats seconds since the epoch as a date such as `2027-03-31` in the browser's time zone. Returns '' if
+ * there is no expiry.
+ */
 function dayOf(seconds: number | undefined): string {
   if (!seconds) return '';
   const date = new Date(seconds * 1000);
@@ -22,7 +25,10 @@ function dayOf(seconds: number | undefined): string {
   return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
 }
 
-/** The last second of that day; 0 for never, undefined for what is no day. */
+/**
+ * Returns the last second of the given day. Returns 0 (no expiry) for empty input and undefined for an
+ * invalid date.
+ */
 function endOf(day: string): number | undefined {
   if (day.trim() === '') return 0;
   const time = /^\d{4}-\d{2}-\d{2}$/.test(day.trim()) ? Date.parse(`${day.trim()}T23:59:59`) : Number.NaN;
@@ -113,7 +119,7 @@ const kindKeys: ReadonlyMap<string, PlainKey> = new Map([
   ['recovery', 'access.kind.recovery'],
 ]);
 
-/** For users who have lost a device: an administrator removes the factors on it. */
+/** Lets an administrator remove a second factor of a user who has lost the device. */
 export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose: () => void }) {
   const t = useT();
   const answer = useCall(tfaUser, { userid });

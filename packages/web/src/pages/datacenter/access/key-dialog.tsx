@@ -6,10 +6,13 @@ import { QrCode } from '../../../components/qr-code.tsx';
 import '../../../components/paper.css';
 import { useT } from '../../../i18n/index.ts';
 
-/** A key to copy, photograph or print. Only a button closes it: the key is not shown again. */
+/**
+ * Shows a key for the user to copy, photograph or print. The key is displayed only once, so the dialog can
+ * only be closed with its button.
+ */
 export function KeyDialog(props: {
   readonly title: string;
-  /** What the text is. */
+  /** Label displayed above the key. */
   readonly label: string;
   readonly text: string;
   readonly onClose: () => void;

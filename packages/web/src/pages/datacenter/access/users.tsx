@@ -137,7 +137,7 @@ function UserTable() {
   );
 }
 
-/** An open dialog: what is done, and with whom. */
+/** The open dialog and the user it applies to. */
 type OpenUser = 'add' | { readonly what: 'edit' | 'password' | 'factors'; readonly user: User };
 
 function UserDialog({ open, onClose }: { open: OpenUser; onClose: () => void }) {

@@ -38,7 +38,10 @@ const tests = {
 } as const satisfies Record<string, Key>;
 type Test = keyof typeof tests;
 
-/** Creates or changes a job; shows when it runs and which of the present backups its retention would remove. */
+/**
+ * Creates or edits a backup job. Previews the next runs and how many existing backups the retention rules
+ * would remove.
+ */
 export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[number]; onClose: () => void }) {
   const t = useT();
   const { job, onClose } = props;
@@ -170,8 +173,9 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
 }
 
 /**
- * The other storages with deduplicated backups, also those that only other nodes have. None when the job's own has archives, but for the
- * one that is chosen already: it has to be seen to be taken back.
+ * Returns the storages that backups can be copied to: all other deduplicating backup storages, including
+ * those available only on other nodes. There are none if the job's own storage holds plain archives. The
+ * currently selected target is always included so that the user can deselect it.
  */
 function useCopyTargets(own: string, chosen: string): { readonly value: string; readonly label: string }[] {
   const { data = [] } = useCall(storageList, {});
@@ -189,7 +193,7 @@ function useCopyTargets(own: string, chosen: string): { readonly value: string; 
     }));
 }
 
-/** What the rules make of the backups that are there now. */
+/** Shows how many existing backups the retention rules would remove. */
 function Preview({ node, storage, retention }: { node: string; storage: string; retention: string }) {
   const t = useT();
   const asked = { node, storage, 'prune-backups': retention || 'keep-all=1' };

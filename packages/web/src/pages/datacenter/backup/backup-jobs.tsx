@@ -34,7 +34,10 @@ const ofTheJob = new Set([
   'node',
 ]);
 
-/** What a single run is told; jobs show some of it as objects. */
+/**
+ * Converts a job to the parameters of a single backup run. Options that the job returns as objects are
+ * serialized to property strings.
+ */
 function optionsOf(job: BackupJob): object {
   const text = (value: object) => Object.entries(value).map(([key, one]) => `${key}=${one}`);
   return Object.fromEntries(
@@ -47,7 +50,7 @@ function optionsOf(job: BackupJob): object {
   );
 }
 
-/** The backup jobs of the datacenter, and the guests that they leave out. */
+/** Lists the datacenter's backup jobs and links to the guests that no job covers. */
 export default function BackupJobs() {
   const t = useT();
   const { data, error, refetch } = useCall(backupJobs, {});
@@ -154,7 +157,7 @@ function Guests({ job }: { job: BackupJob }) {
   return job.exclude ? t('backupJob.allBut', { ids: String(job.exclude) }) : t('backupJob.all');
 }
 
-/** Guests without a backup: what one wants to know before a disk breaks. */
+/** Shows how many guests are not covered by a backup job, with a link to the list. */
 function LeftOut() {
   const t = useT();
   const { data = [] } = useCall(guestsNotBackedUp, {});

@@ -4,7 +4,7 @@ import BackupJobs from './backup-jobs.tsx';
 import { GuestBackups } from './guest-backups.tsx';
 import { RetentionSimulator } from './retention-simulator.tsx';
 
-/** Backup jobs, and what they have made of each guest. */
+/** Page for backup jobs, per-guest backup status and the retention simulator. */
 export default function BackupsPage() {
   const t = useT();
   return (

@@ -16,7 +16,7 @@ import { type BackupState, Findings, weightOf } from '../../guest/backups/findin
 
 const RecoveryKeyDialog = lazyPage('storages', () => import('./recovery-key-dialog.tsx'));
 
-/** Each guest with its last backup, the last proof that it boots, and what is missing. */
+/** Lists each guest with its last backup, its last successful boot test and any problems. */
 export function GuestBackups() {
   const t = useT();
   const { data, error, refetch } = useCall(guestBackupStates, {});
@@ -72,7 +72,7 @@ export function GuestBackups() {
   );
 }
 
-/** Without one, the node itself is not in its backups. */
+/** Shows whether a recovery key exists. Without one, the node's own config is not backed up. */
 function RecoveryKey() {
   const t = useT();
   const format = useFormat();

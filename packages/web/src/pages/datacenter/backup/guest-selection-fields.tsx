@@ -15,7 +15,7 @@ const ways = {
   tags: 'backupJob.tagGuests',
 } as const satisfies Record<SelectionWay, Key>;
 
-/** The names of the guests stand below their numbers. */
+/** Fields for selecting a job's guests. The names of the matching guests are shown below the input. */
 export function GuestSelectionFields(props: {
   value: GuestSelection;
   onChange: (value: GuestSelection) => void;

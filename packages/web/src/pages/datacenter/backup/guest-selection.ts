@@ -1,14 +1,14 @@
-/** Which guests a backup job is about: all, some, all but some, those of a pool, or those with a tag. */
+/** How a backup job selects its guests: all, listed VMIDs, all except listed VMIDs, by pool, or by tag. */
 import type { BackupJob } from './backup-jobs.tsx';
 
 export type SelectionWay = 'all' | 'some' | 'others' | 'pool' | 'tags';
 
 export interface GuestSelection {
   readonly way: SelectionWay;
-  /** As typed. */
+  /** VMID list as typed by the user. */
   readonly ids: string;
   readonly pool: string;
-  /** As typed. */
+  /** Tag list as typed by the user. */
   readonly tags: string;
 }
 
@@ -35,11 +35,11 @@ export function isWhole(selection: GuestSelection): boolean {
 
 interface Selected {
   readonly params: { all?: true; vmid?: string; exclude?: string; pool?: string; tags?: string };
-  /** What a job no longer has. */
+  /** Options to delete from an existing job. */
   readonly gone: readonly 'exclude'[];
 }
 
-/** What the API is told. */
+/** Converts the selection to API parameters. */
 export function selectionParams(selection: GuestSelection): Selected {
   const ids = idsIn(selection).join(',');
   switch (selection.way) {

@@ -6,7 +6,7 @@ import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { KeyDialog } from '../access/key-dialog.tsx';
 
-/** Makes the key that opens the backups of the nodes themselves, and shows it once. */
+/** Creates the recovery key that decrypts node config backups and displays it once. */
 export default function RecoveryKeyDialog({ renews, onClose }: { renews: boolean; onClose: () => void }) {
   const t = useT();
   const [key, setKey] = useState<string>();

@@ -15,7 +15,7 @@ const rules = {
 } as const satisfies Record<string, Key>;
 type Rule = keyof typeof rules;
 
-/** Hours between two backups. */
+/** Backup intervals in hours, mapped to their labels. */
 const rhythms = {
   '1': 'retention.hourly',
   '6': 'retention.sixHours',
@@ -27,7 +27,7 @@ const day = 86_400_000;
 const weeks = 53;
 const simulatedDays = weeks * 7;
 
-/** What retention rules leave after a year, before a single backup is made. */
+/** Simulates which backups the retention rules would keep after one year. */
 export function RetentionSimulator() {
   const t = useT();
   const format = useFormat();
@@ -86,7 +86,7 @@ export function RetentionSimulator() {
   );
 }
 
-/** A column a week, the newest on the right; days with a backup are filled. */
+/** Calendar with one column per week, newest on the right. Days with a backup are filled. */
 function Calendar({ times, now }: { times: readonly number[]; now: number }) {
   const t = useT();
   const format = useFormat();

@@ -21,7 +21,7 @@ export function CheckList({ checks }: { checks: readonly Check[] }) {
   ));
 }
 
-/** What is checked before a cluster is created or left, or a node is removed. */
+/** Shows the preflight checks for creating a cluster, leaving it or removing a node. */
 export function ChangeChecks(props: ParamsOf<typeof clusterChangeCheck>) {
   const t = useT();
   const answer = useCall(clusterChangeCheck, props);

@@ -13,7 +13,7 @@ import { Members } from './members.tsx';
 import { RootOnly } from './root-only.tsx';
 import { everyMs, useCluster, useIsRoot } from './use-cluster.ts';
 
-/** The cluster that this node belongs to, or the two ways into one. */
+/** Shows this node's cluster, or offers to create or join one. */
 export default function ClusterPage() {
   const standing = useCall(clusterStanding, {}, { everyMs });
   return (
@@ -31,7 +31,7 @@ export default function ClusterPage() {
   );
 }
 
-/** The cluster has removed this node: it can run alone, or join again. */
+/** Shown after this node has been removed from its cluster. Offers to run standalone or to rejoin. */
 function FormerMember({ cluster }: { cluster: string }) {
   const t = useT();
   const isRoot = useIsRoot();

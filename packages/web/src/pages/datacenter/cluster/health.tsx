@@ -12,10 +12,16 @@ import { everyMs } from './use-cluster.ts';
 type Health = ResultOf<typeof clusterHealth>;
 type Member = Health['members'][number];
 
-/** Milliseconds above which a write of etcd is too slow; the node warns from there on as well. */
+/**
+ * An etcd fsync latency above this threshold is flagged as slow. The node's own warning uses the same
+ * threshold.
+ */
 const slowWrite = 100;
 
-/** The members of etcd, which keep the configuration of the cluster: who leads, how quick they are, what they need. */
+/**
+ * Shows the health of the etcd members that store the cluster config: role, latency, database size and
+ * certificate expiry.
+ */
 export function ClusterHealth() {
   const t = useT();
   const answer = useCall(clusterHealth, {}, { everyMs });

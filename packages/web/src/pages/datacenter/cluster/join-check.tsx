@@ -7,7 +7,7 @@ import { CheckList, textOfCheck } from './checks.tsx';
 type Result = ResultOf<typeof clusterJoinCheck>;
 type Message = Result['notes'][number];
 
-/** What was found before a join, and what it is going to change. */
+/** Shows the results of the pre-join check and the changes that joining will make. */
 export function JoinCheck({ result }: { result: Result }) {
   const t = useT();
   const { checks, blockers, conflicts, notes } = result;

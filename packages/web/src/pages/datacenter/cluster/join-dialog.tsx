@@ -13,7 +13,7 @@ import { decodeJoinInfo, joinHost } from './join-info.ts';
 
 const fingerprintForm = /^([A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}$/;
 
-/** Joins this node to the cluster of another one, by its join information or by the password of root@pam there. */
+/** Joins this node to a cluster, using either the join information or the root@pam password of a member. */
 export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const [way, setWay] = useState<string>('info');
@@ -44,7 +44,8 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
       };
   const target = login && { ...login, ...(link1.trim() === '' ? {} : { link1: link1.trim() }) };
   const typed = JSON.stringify(target);
-  // Nothing typed yet is no target, and nothing was checked for it.
+  // Use the check result only if it belongs to the current input. An incomplete form has no target and no
+  // result.
   const result = checked && checked.target === typed ? checked.result : undefined;
   const isBlocked =
     result !== undefined &&
@@ -64,13 +65,14 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
           setChecked({ target: typed, result: await api.call(clusterJoinCheck, target) });
           return stayOpen;
         }
-        // The login of the check is good for the join too: a one-time code works once.
+        // Reuse the token from the check instead of the credentials, because a one-time code cannot be used
+        // twice.
         const { password: _password, otp: _otp, ...rest } = { password, otp, ...target };
         const params = { ...rest, 'join-token': result.token, resolve: true };
         const upid = await api.call(clusterJoin, params);
         setTask(upid);
         await taskDone(upid);
-        // Storages, users and permissions are others now.
+        // Joining replaces the storages, users and permissions.
         return queryClient.invalidateQueries();
       }}
     >

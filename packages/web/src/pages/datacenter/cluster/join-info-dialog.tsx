@@ -8,7 +8,10 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { encodeJoinInfo } from './join-info.ts';
 
-/** A new string each time it opens; only the newest ones are valid. */
+/**
+ * Shows the join information. A new token is generated each time the dialog opens, and only the most recent
+ * tokens are valid.
+ */
 export function JoinInfoDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const [text, setText] = useState<string>();
@@ -22,7 +25,7 @@ export function JoinInfoDialog({ onClose }: { onClose: () => void }) {
         setError,
       );
   };
-  // Once: each token makes an earlier one invalid.
+  // Load only once, because each new token invalidates an older one.
   useEffect(load, []);
   return (
     <Dialog size="medium" title={t('cluster.info')} onClose={onClose}>

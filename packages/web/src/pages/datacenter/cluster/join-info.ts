@@ -1,11 +1,14 @@
-/** What a new node needs to join, as one string to copy from a member of the cluster to the new node. */
+/**
+ * Encodes the information needed to join a cluster as a single string, which the user copies from a member to
+ * the new node.
+ */
 
 export interface JoinInfo {
-  /** Name or IP address of a member. */
+  /** Host name or IP address of a cluster member. */
   readonly address: string;
-  /** Of its API. */
+  /** API port of the member. */
   readonly port: number;
-  /** SHA-256 of its certificate. */
+  /** SHA-256 fingerprint of the member's certificate. */
   readonly fingerprint: string;
   readonly token: string;
 }
@@ -20,7 +23,10 @@ export function joinHost({ address, port }: Pick<JoinInfo, 'address' | 'port'>):
 export const encodeJoinInfo = ({ address, port, fingerprint, token }: JoinInfo): string =>
   btoa(JSON.stringify({ address, port, fingerprint, token }));
 
-/** Undefined: the text is something else, or a part of it is missing. Line breaks of a terminal or mail do no harm. */
+/**
+ * Decodes the join information, ignoring line breaks added by a terminal or email. Returns undefined if the
+ * text is invalid or incomplete.
+ */
 export function decodeJoinInfo(text: string): JoinInfo | undefined {
   try {
     const { address, port, fingerprint, token } = JSON.parse(atob(text.replaceAll(/\s/g, ''))) as Partial<

@@ -6,10 +6,10 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ChangeChecks } from './checks.tsx';
 
-/** This node goes on alone. */
+/** Dialog for leaving the cluster and running this node standalone. */
 export function LeaveDialog(props: {
   title: string;
-  /** The cluster has removed this node already. */
+  /** Whether the cluster has already removed this node. */
   wasRemoved?: boolean;
   onClose: () => void;
 }) {

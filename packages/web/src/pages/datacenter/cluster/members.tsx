@@ -19,7 +19,7 @@ import { type ClusterState, everyMs, useIsRoot } from './use-cluster.ts';
 
 type Node = ClusterState['nodes'][number];
 
-/** Name and quorum of the cluster, and its nodes. */
+/** Shows the cluster's name, quorum status and nodes. */
 export function Members({
   cluster,
   nodes,
@@ -33,7 +33,8 @@ export function Members({
   >();
   const close = () => setOpen(undefined);
   const hasVote = ({ name }: Node) => votes?.find((one) => one.name === name)?.quorum_votes === '1';
-  // Five nodes vote at most; up to there the next one brings a vote for this one too.
+  // At most five nodes vote. Without a witness, the second or fourth node gets its vote only when the next
+  // node joins.
   const witness = standing?.witness;
   const behind = standing?.behind.filter((name) => nodes.some((node) => node.name === name)) ?? [];
   const waits = !witness && (nodes.length === 2 || nodes.length === 4);

@@ -4,7 +4,7 @@ import { useCluster } from './use-cluster.ts';
 
 const QuorumNotice = lazyPage('cluster', () => import('./quorum-notice.tsx'));
 
-/** Stands on every page while the cluster has no quorum. Its text is loaded when it is needed. */
+/** Shown on every page while the cluster has no quorum. The notice and its strings are loaded on demand. */
 export function QuorumBanner() {
   const { data } = useCluster();
   if (data?.cluster?.quorate !== 0) return null;

@@ -4,7 +4,7 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import './cluster.css';
 
-/** What still works without quorum, and what to do. */
+/** Explains what still works without quorum and how to restore it. */
 export default function QuorumNotice({ missing }: { missing: readonly string[] }) {
   const t = useT();
   const standing = useCall(clusterStanding, {}).data;

@@ -6,10 +6,13 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 
-/** Moves the guests of a node that is powered off: only a person can know that it is. */
+/**
+ * Moves the guests of a powered-off node to another node. The user must confirm that the node is off, because
+ * the cluster cannot verify it.
+ */
 export function RecoverGuestsDialog(props: {
   node: string;
-  /** Nodes that are online. */
+  /** Names of the online nodes. */
   targets: readonly string[];
   onClose: () => void;
 }) {

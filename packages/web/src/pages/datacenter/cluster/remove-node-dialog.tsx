@@ -9,7 +9,7 @@ import { TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ChangeChecks } from './checks.tsx';
 
-/** Removing a node that is offline: wants its name typed. */
+/** Dialog for removing an offline node. The user must type the node's name to confirm. */
 export function RemoveNodeDialog({ node, onClose }: { node: string; onClose: () => void }) {
   const t = useT();
   const [typed, setTyped] = useState('');

@@ -1,10 +1,10 @@
 import { CodeBlock } from '../../../components/code-block.tsx';
 import { useT } from '../../../i18n/index.ts';
 
-/** For everybody but root@pam: who can do it, and the commands with which root does it on a node. */
+/** Tells users other than root@pam that an action requires root, and shows the commands to run on a node. */
 export function RootOnly(props: {
   commands: readonly (readonly [title: string, command: string])[];
-  /** Where the values for the commands come from. */
+  /** Hint on where to get the values for the commands. */
   note?: string;
 }) {
   const t = useT();

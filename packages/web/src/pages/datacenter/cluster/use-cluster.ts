@@ -7,15 +7,18 @@ import { may, useSession } from '../../../api/session.ts';
 type StatusRow = ResultOf<typeof clusterStatus>[number];
 
 export interface ClusterState {
-  /** Undefined: this node is on its own. */
+  /** Undefined if this node is standalone. */
   readonly cluster: StatusRow | undefined;
   readonly nodes: readonly StatusRow[];
 }
 
-/** No event tells of a lost quorum. Only a cluster can lose it, so a node on its own asks once. */
+/**
+ * Polling interval for the cluster status, because there is no event for loss of quorum. A standalone node
+ * cannot lose quorum and does not poll.
+ */
 export const everyMs = 10_000;
 
-/** Members and quorum, for those who may see them. */
+/** Returns the cluster's members and quorum status, if the user has permission to see them. */
 export function useCluster() {
   const { rows } = useResources();
   const several = rows.filter((row) => row.type === 'node').length > 1;
@@ -31,5 +34,5 @@ export function useCluster() {
   return { data, error: answer.error, refetch: answer.refetch };
 }
 
-/** Nobody else may create, join or leave a cluster, whatever their privileges. */
+/** Only root@pam may create, join or leave a cluster, regardless of privileges. */
 export const useIsRoot = (): boolean => useSession()?.username === 'root@pam';

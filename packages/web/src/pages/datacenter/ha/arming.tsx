@@ -7,7 +7,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { toastError } from '../../../components/feedback/toasts.tsx';
 import { useT } from '../../../i18n/index.ts';
 
-/** Switches HA off for the whole cluster while its network is worked on. */
+/** Arms or disarms HA for the whole cluster, for use during network maintenance. */
 export function Arming() {
   const t = useT();
   const [asks, setAsks] = useState(false);

@@ -18,13 +18,13 @@ import { useFormat } from '../../../util/use-format.ts';
 
 type Move = ResultOf<typeof haBalance>['moves'][number];
 
-/** Tasks after which the nodes carry another load. */
+/** Task types that change the load on the nodes. */
 const moving = new Set([
   ...['rebalance', 'qmigrate', 'vzmigrate', 'hamigrate', 'migrateall', 'bulkmigrate'],
   ...['qmstart', 'qmstop', 'qmshutdown', 'vzstart', 'vzstop', 'vzshutdown'],
 ]);
 
-/** Migrations that would balance the load; the user sees them before they are carried out. */
+/** Shows the migrations that would balance the load, so that the user can review them before they run. */
 export function BalancePlan() {
   const t = useT();
   const format = useFormat();
@@ -70,7 +70,7 @@ export function BalancePlan() {
           confirm={t('guest.migrate')}
           danger={false}
           onClose={() => setAsked(undefined)}
-          // What the user has seen, even if the load is another one by now.
+          // Submit the plan that the user reviewed, even if the load has changed since then.
           run={() => api.call(haRebalance, { moves: asked.map(({ vmid, target }) => `${vmid}:${target}`) })}
         >
           <ul className="ry-id-list">

@@ -26,7 +26,7 @@ import { WhatIfDialog } from './what-if-dialog.tsx';
 
 type Row = ResultOf<typeof haStatus>[number];
 
-/** States change by themselves while people watch a failover. */
+/** Poll frequently, so that users can follow a failover as it happens. */
 const everyMs = 2000;
 
 type Open =
@@ -34,7 +34,7 @@ type Open =
   | { readonly what: 'edit' | 'remove'; readonly row: Row }
   | { readonly what: 'fails' | 'maintenance'; readonly node: string };
 
-/** Guests that start on another node when theirs fails, and the nodes that look after them. */
+/** The HA page. Lists the guests that fail over to another node and the nodes that manage them. */
 export default function HighAvailabilityPage() {
   const t = useT();
   const answer = useCall(haStatus, {}, { everyMs });

@@ -25,7 +25,7 @@ const stateHelp = {
   ignored: 'ha.help.ignored',
 } as const;
 
-/** Puts a guest under HA, or changes what is wanted of it. */
+/** Adds a guest to HA or changes its requested state. */
 export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClose: () => void }) {
   const { taken, row, onClose } = props;
   const t = useT();
@@ -39,7 +39,7 @@ export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClos
   );
   const sid = row?.sid ?? chosen ?? (guests[0] ? sidOf(guests[0]) : '');
   const { data: advice = [] } = useCall(haAdvice, { sid }, { enabled: sid !== '' && !row });
-  // Who adds the guest has read it here.
+  // The dialog shows the single-link warning, so submitting it counts as accepting the risk.
   const acceptsSingleLink = advice.some((one) => one.texts?.advice?.id === 'ha.adviceOneLink');
   return (
     <FormDialog

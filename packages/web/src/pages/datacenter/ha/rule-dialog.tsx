@@ -21,7 +21,7 @@ type Kind = 'nodes' | 'together' | 'apart';
 const kindOf = ({ type, affinity }: Rule): Kind =>
   type === 'node-affinity' ? 'nodes' : affinity === 'negative' ? 'apart' : 'together';
 
-/** Creates a rule, or changes `present`. */
+/** Creates an HA rule, or edits `present` if it is given. */
 export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () => void }) {
   const t = useT();
   const [rule, setRule] = useState(present?.rule ?? '');
@@ -41,7 +41,8 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
   const save = async () => {
     const base = { rule: rule.trim(), resources: resources.join(',') };
     const list = nodeList(nodes, preferred);
-    // A rule from elsewhere may have more steps of preference than there are here.
+    // Keep the original list if the selection is unchanged. A rule created outside the UI may have more
+    // priority levels than this dialog supports.
     const isSame = list === nodeList(before.nodes, before.preferred);
     const values =
       kind === 'nodes'
@@ -84,7 +85,7 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
           { value: 'nodes', label: t('haRules.kindNodes') },
           { value: 'together', label: t('haRules.together') },
           { value: 'apart', label: t('haRules.apart') },
-          // A rule for nodes cannot become one for guests.
+          // An existing rule cannot switch between node affinity and resource affinity.
         ].filter(({ value }) => !present || (value === 'nodes') === (kind === 'nodes'))}
       />
       {managed.length > 0 ? (

@@ -1,6 +1,9 @@
-/** The nodes of a rule: `pve1:2,pve2:1`, those with the highest number are preferred. */
+/**
+ * Parses and formats the node list of an HA rule, such as `pve1:2,pve2:1`. Nodes with the highest priority
+ * are preferred.
+ */
 
-/** For people, the preferred ones first: `pve1 > pve2, pve3`. */
+/** Formats a node list for display in descending priority, such as `pve1 > pve2, pve3`. */
 export function nodesText(nodes: string): string {
   const byPriority = new Map<number, string[]>();
   for (const one of nodes.split(',')) {
@@ -13,11 +16,14 @@ export function nodesText(nodes: string): string {
     .join(' > ');
 }
 
-/** Of nodes that were chosen, one of them preferred or none (''). */
+/** Builds a node list from the selected nodes. `preferred` is one of them, or '' for no preference. */
 export const nodeList = (nodes: readonly string[], preferred: string): string =>
   nodes.map((node) => (preferred === '' ? node : `${node}:${node === preferred ? 2 : 1}`)).join(',');
 
-/** The same as people choose it; with several preferred nodes, none is said to be. */
+/**
+ * Parses a node list into the form's selection. If several nodes share the highest priority, `preferred` is
+ * ''.
+ */
 export function chosenNodes(list: string): { readonly nodes: readonly string[]; readonly preferred: string } {
   const all = list.split(',').filter(Boolean);
   const priorityOf = (one: string) => Number(one.split(':')[1] ?? 0);

@@ -20,7 +20,7 @@ import { sidOf } from './sid.ts';
 
 type Open = { readonly dialog: 'add' } | { readonly dialog: 'edit' | 'remove'; readonly rule: Rule };
 
-/** Rules for nodes and resources, with those that have no effect and why. */
+/** Table of HA node and resource affinity rules. If a rule has no effect, the table shows the reason. */
 export function Rules() {
   const t = useT();
   const { data: rules = [] } = useCall(haRules, {});
@@ -42,7 +42,8 @@ export function Rules() {
       key: 'rule',
       title: t('haRules.rule'),
       width: '12rem',
-      // Often made up by a program; resources and effect say more.
+      // Hidden on narrow screens. Rule names are often generated, so the resources and the effect are more
+      // informative.
       wide: true,
       sort: ({ rule }) => rule,
       render: ({ rule }) => rule,

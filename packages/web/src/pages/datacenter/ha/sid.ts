@@ -1,4 +1,4 @@
 import type { Guest } from '../../../api/rows.ts';
 
-/** How HA calls a guest: `vm:100`, `ct:101`. */
+/** Returns the HA resource ID of a guest, such as `vm:100` or `ct:101`. */
 export const sidOf = ({ type, vmid }: Guest): string => `${type === 'qemu' ? 'vm' : 'ct'}:${vmid}`;

@@ -28,7 +28,7 @@ const outcomeTexts = {
   lost: 'ha.outcome.lost',
 } as const;
 
-/** What would become of the guests if a node failed now. Nothing changes. */
+/** Shows what would happen to each guest if the node failed now. This is a read-only simulation. */
 export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => void }) {
   const t = useT();
   const format = useFormat();

@@ -1,4 +1,4 @@
-/** Chooses what a mapping stands for on one node. */
+/** Props of the fields that select the device or directory of a mapping on one node. */
 import { hardwarePci, hardwareUsb } from '@ryokan/api/methods/node/node-hardware.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
@@ -10,9 +10,9 @@ import { dirEntry, type MappingKind, pciEntry, usbEntry, usbPort } from './mappi
 
 interface Props {
   readonly node: string;
-  /** Entries that the mapping has already. */
+  /** Entries that the mapping already contains. */
   readonly taken: readonly string[];
-  /** The entry as a property string; empty while nothing is chosen. */
+  /** Called with the entry as a property string, or with an empty string if nothing is selected. */
   readonly onChange: (entry: string) => void;
 }
 

@@ -10,7 +10,7 @@ import { useT } from '../../../i18n/index.ts';
 import { EntryField } from './entry-field.tsx';
 import { entryText, type MappingKind, type MappingRow, mappingKinds, mappingLists } from './mapping-kinds.ts';
 
-/** Makes a mapping, or changes one: its devices node by node. */
+/** Dialog for creating or editing a resource mapping and its per-node entries. */
 export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; onClose: () => void }) {
   const t = useT();
   const nodes = useNodeNames();
@@ -20,7 +20,8 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
   const [mdev, setMdev] = useState(row?.mdev ?? false);
   const [map, setMap] = useState<readonly string[]>(row?.map ?? []);
   const [chosenNode, setNode] = useState('');
-  // What is chosen below counts, whether or not a further one follows.
+  // The entry that is currently selected in the form. It is saved even if the user does not click the button
+  // to add another entry.
   const [draft, setDraft] = useState('');
   const node = chosenNode || (nodes[0] ?? '');
   const whole = draft === '' ? map : [...map, draft];
@@ -93,7 +94,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
         />
       ) : null}
       {node === '' ? null : (
-        // Anew for each: the field keeps what was chosen.
+        // The field keeps its selection in local state, so `key` remounts it for each new entry.
         <EntryField
           key={`${kind}/${node}/${map.length}`}
           kind={kind}

@@ -1,4 +1,7 @@
-/** The three kinds of resource mappings: their calls, and how an entry for one node is written and shown. */
+/**
+ * Defines the three kinds of resource mappings: their API methods, and how their per-node entries are
+ * serialized and displayed.
+ */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { dirMappings, pciMappings, usbMappings } from '@ryokan/api/methods/cluster/cluster-mapping.ts';
@@ -24,11 +27,11 @@ export interface MappingRow {
   readonly kind: MappingKind;
   readonly id: string;
   readonly description: string;
-  /** Property strings, one or more a node. */
+  /** Entries as property strings. A node can have more than one entry. */
   readonly map: readonly string[];
   readonly mdev: boolean;
   readonly digest: string | undefined;
-  /** What is wrong with it on the node that was asked about. */
+  /** Problems found with the mapping on the node given as `check-node`. */
   readonly problems: readonly string[];
 }
 
@@ -42,7 +45,10 @@ export function mappingRow(kind: MappingKind, one: Listed): MappingRow {
   return { kind, id, description: one.description ?? '', map, mdev: one.mdev === 1, digest, problems };
 }
 
-/** `pve1: 0000:01:00.0 (8086:1521)`; what the schema does not know as it is written. */
+/**
+ * Formats an entry for display, as in `pve1: 0000:01:00.0 (8086:1521)`. Returns the text unchanged if it does
+ * not match the schema.
+ */
 export function entryText(kind: MappingKind, text: string): string {
   const fields = readPropertyString(mappingKinds[kind].fields, text).value as
     | { readonly node: string; readonly path?: string; readonly id?: string }
@@ -52,12 +58,15 @@ export function entryText(kind: MappingKind, text: string): string {
   return `${node}: ${path && id ? `${path} (${id})` : (path ?? id)}`;
 }
 
-/** Hexadecimal digits of an id as sysfs has it: `8086` of `0x8086`. */
+/** Strips the `0x` prefix from a sysfs ID, so that `0x8086` becomes `8086`. */
 const digits = (id: string | undefined) => (id ?? '').replace(/^0x/, '');
 
 type PciDevice = ResultOf<typeof hardwarePci>[number];
 
-/** The ids and the group go along, so that a device that changed its place is not given out for another. */
+/**
+ * Builds the entry for a PCI device. It includes the device IDs and the IOMMU group, so that the wrong device
+ * is not passed through if PCI addresses change.
+ */
 export function pciEntry(node: string, one: PciDevice): string {
   const subsystem = `${digits(one.subsystem_vendor)}:${digits(one.subsystem_device)}`;
   return formatPropertyString(pciMapFields, {
@@ -71,7 +80,10 @@ export function pciEntry(node: string, one: PciDevice): string {
 
 type UsbDevice = ResultOf<typeof hardwareUsb>[number];
 
-/** `port`: only what is plugged in where this device is now. */
+/**
+ * Builds the entry for a USB device. If `port` is true, the entry only matches on the port that the device is
+ * currently plugged into.
+ */
 export function usbEntry(node: string, one: UsbDevice, port: boolean): string {
   return formatPropertyString(usbMapFields, {
     node,

@@ -14,7 +14,10 @@ import { entryText, type MappingRow, mappingKinds, mappingLists, mappingRow } fr
 
 type Open = { readonly mode: 'add' } | { readonly mode: 'edit' | 'remove'; readonly row: MappingRow };
 
-/** Names of the cluster for devices and directories of its nodes, so that a guest finds its own wherever it runs. */
+/**
+ * Page for resource mappings, which give node-local devices and directories a cluster-wide name so that a
+ * guest can use them on any node.
+ */
 export default function Mappings() {
   const t = useT();
   const answer = useMappings();
@@ -84,7 +87,7 @@ export default function Mappings() {
   );
 }
 
-/** All mappings, with what is wrong with them on the first node. */
+/** Fetches the mappings of all kinds and checks them for problems on the first node. */
 function useMappings(): Answer<readonly MappingRow[]> {
   const [node] = useNodeNames();
   const params = node === undefined ? {} : { 'check-node': node };

@@ -25,13 +25,16 @@ import { TargetDialog } from './target-dialog.tsx';
 
 export type Target = ResultOf<typeof notificationTargets>[number];
 
-/** Answers have the options of a matcher beside what all have. */
+/**
+ * Returns the targets of a matcher. The response includes `target`, but its type only declares the common
+ * fields.
+ */
 export const targetsOf = (matcher: object): readonly string[] =>
   (matcher as { readonly target?: readonly string[] }).target ?? [];
 
 type Open = { readonly dialog: 'add' } | { readonly dialog: 'edit' | 'remove'; readonly target: Target };
 
-/** Who is told by email when a backup fails. */
+/** Page for notification targets, which define who receives an email when a backup fails. */
 export default function Notifications() {
   const t = useT();
   const commentText = useComment();

@@ -20,7 +20,7 @@ const modes = {
 } as const satisfies Record<string, Key>;
 type Mode = keyof typeof modes;
 
-/** The matcher that everything goes by until there are others. */
+/** Name of the default matcher, which routes all notifications until other matchers are added. */
 const everything = 'default-matcher';
 
 interface Props {
@@ -28,7 +28,7 @@ interface Props {
   readonly onClose: () => void;
 }
 
-/** Adds or changes a target; the present values are loaded first. */
+/** Dialog for adding or editing a notification target. Loads the current values before showing the form. */
 export function TargetDialog({ target, onClose }: Props) {
   const name = target?.name ?? '';
   const methods = target?.type === 'sendmail' ? sendmailTargets : smtpTargets;
@@ -50,7 +50,7 @@ export function TargetDialog({ target, onClose }: Props) {
 function Form(
   props: Props & {
     readonly present: Readonly<Record<string, unknown>>;
-    /** Names of the targets that are told of everything. */
+    /** Names of the targets that receive all notifications. */
     readonly listening: readonly string[];
   },
 ) {

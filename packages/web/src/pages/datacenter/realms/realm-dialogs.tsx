@@ -29,7 +29,10 @@ import {
 import { RealmFields } from './realm-fields.tsx';
 import { type Preview, SyncPreview } from './sync-preview.tsx';
 
-/** Two steps for a directory: its settings, then what they find there. One for a provider. */
+/**
+ * Dialog for adding a realm. LDAP and AD realms take two steps: the settings, then a preview of the users and
+ * groups found. OpenID realms take one step.
+ */
 export function AddRealmDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const [draft, setDraft] = useState<RealmDraft>(() => newDraft('ldap'));
@@ -43,7 +46,8 @@ export function AddRealmDialog({ onClose }: { onClose: () => void }) {
     await api.call(accessRealmCreate, createParams(draft));
     await invalidate(accessRealms);
     const { realm } = draft;
-    // A failed start is no reason to add the realm again.
+    // The realm already exists at this point, so a failure to start the sync must not make the user submit
+    // the form again.
     if (preview && syncNow)
       void run(t('realms.syncFailed', { realm }), () => api.call(accessRealmSync, { realm }));
   };
@@ -106,16 +110,16 @@ function Settings({ draft, onChange }: { draft: RealmDraft; onChange: (draft: Re
   );
 }
 
-/** Changes a realm; a directory can be tested on the way. */
+/** Dialog for editing a realm. For LDAP and AD realms, the connection can be tested on save. */
 export function EditRealmDialog({ realm, onClose }: { realm: string; onClose: () => void }) {
-  // Asked anew: the digest has to be that of now.
+  // Bypass the cache, because the update needs the current digest.
   const { data } = useCall(accessRealm, { realm }, { staleTime: 0 });
   return data ? <EditForm before={draftOf(realm, data)} digest={data.digest} onClose={onClose} /> : null;
 }
 
 function EditForm(props: { before: RealmDraft; digest: string; onClose: () => void }) {
   const t = useT();
-  // What is edited against stays, also when the page asks again.
+  // Keep the initial values and digest as the baseline, even if the realm is refetched during editing.
   const [{ before, digest }] = useState(props);
   const [draft, setDraft] = useState(before);
   const [check, setCheck] = useState(true);

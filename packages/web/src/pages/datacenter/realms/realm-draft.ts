@@ -1,4 +1,4 @@
-/** What a person types about a realm, and the parameters that it becomes. */
+/** Holds the state of the realm form and converts it to API parameters. */
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type {
   accessRealm,
@@ -15,7 +15,7 @@ import {
 
 export type AddableType = 'ldap' | 'ad' | 'openid';
 export const addableTypes: readonly AddableType[] = ['ldap', 'ad', 'openid'];
-/** Names of products and standards: the same in every language. */
+/** Display names of the realm types. Names of products and standards are not translated. */
 export const typeNames: Readonly<Record<AddableType, string>> = {
   ldap: 'LDAP',
   ad: 'Active Directory',
@@ -31,7 +31,7 @@ export interface RealmDraft {
   readonly values: Values;
 }
 
-/** Fields in groups, in the order in which people think of them; the groups after the first are folded. */
+/** Sections of the form, in display order. All sections but the first are collapsed. */
 type Group = 'main' | 'users' | 'groups' | 'connection' | 'login';
 const directory: readonly (readonly [Group, readonly RealmField[]])[] = [
   [
@@ -63,14 +63,14 @@ export interface FieldGroup {
   readonly fields: readonly RealmField[];
 }
 
-/** The fields of a type, without those that it does not have. */
+/** Returns the form sections for a realm type, limited to the fields that the type supports. */
 export function fieldGroups(type: string): FieldGroup[] {
   const groups = type === 'openid' ? openid : isDirectory(type) ? directory : builtin;
   const allowed = new Set<string>(Object.hasOwn(realmShapes, type) ? realmShapes[type as 'ldap'].fields : []);
   return groups.map(([name, fields]) => ({ name, fields: fields.filter((field) => allowed.has(field)) }));
 }
 
-/** A beginning that is safe and works with most servers. */
+/** Returns a new draft with secure defaults that work with most servers. */
 export function newDraft(type: AddableType): RealmDraft {
   const directory = { mode: 'ldaps', verify: true, 'case-sensitive': true };
   const attributes = { sync_attributes: 'email=mail,firstname=givenName,lastname=sn' };
@@ -82,7 +82,7 @@ export function newDraft(type: AddableType): RealmDraft {
   return { realm: '', type, values: values[type] };
 }
 
-/** The draft of a realm that exists. Secrets are not shown, so they begin empty. */
+/** Returns a draft for an existing realm. The API does not return secrets, so those fields start empty. */
 export function draftOf(realm: string, shown: ResultOf<typeof accessRealm>): RealmDraft {
   const fields = fieldGroups(shown.type).flatMap((group) => group.fields);
   const given = shown as Readonly<Record<string, unknown>>;
@@ -103,7 +103,7 @@ export const isRequired = (type: string, field: RealmField): boolean =>
   Object.hasOwn(realmShapes, type) && realmShapes[type as 'ldap'].required.includes(field);
 const defaultOf = (field: RealmField): boolean => schemaOf(field).default === true;
 
-/** All that must be there is there. */
+/** Returns true if the realm name is valid and all required fields are filled in. */
 export function isComplete({ realm, type, values }: RealmDraft): boolean {
   const required = fieldGroups(type)
     .flatMap((group) => group.fields)
@@ -119,7 +119,7 @@ function settings({ values }: RealmDraft): Settings {
   const given = Object.keys(values).flatMap((key): [RealmField, string | number | boolean][] => {
     const field = key as RealmField;
     if (isFlag(field)) return [[field, values[field] === true]];
-    // A password may begin and end with blanks.
+    // Do not trim secrets, because a password may begin or end with spaces.
     const text = isSecret(field) ? String(values[field] ?? '') : textOf(values, field);
     if (text === '') return [];
     return [[field, isNumber(field) ? Number(text) : text]];
@@ -134,7 +134,10 @@ export function previewParams(draft: RealmDraft): ParamsOf<typeof accessRealmPre
   return { ...settings(draft), realm: draft.realm, type: draft.type } as ParamsOf<typeof accessRealmPreview>;
 }
 
-/** What differs from the realm as it was, and what has been emptied. */
+/**
+ * Returns the update parameters: the fields that changed, plus a `delete` list of the fields that were
+ * cleared.
+ */
 export function updateParams(
   before: RealmDraft,
   after: RealmDraft,

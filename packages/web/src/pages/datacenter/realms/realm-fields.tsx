@@ -13,7 +13,7 @@ import {
 } from './realm-draft.ts';
 import { choiceWords, fieldWords, helpWords, partWords } from './realm-words.ts';
 
-/** Fields whose values are a list to choose from. */
+/** Options for the fields that are rendered as a dropdown. */
 const choices: Readonly<Partial<Record<RealmField, readonly string[]>>> = {
   mode: ['ldaps', 'ldap+starttls', 'ldap'],
   sslversion: ['', 'tlsv1_3', 'tlsv1_2'],
@@ -36,11 +36,11 @@ const placeholders: Readonly<Partial<Record<RealmField, string>>> = {
 interface FieldsProps {
   readonly draft: RealmDraft;
   readonly onChange: (draft: RealmDraft) => void;
-  /** The realm exists: what it is known by stays. */
+  /** True when editing an existing realm, whose identifying fields cannot be changed. */
   readonly existing: boolean;
 }
 
-/** The settings of a realm; all but the first group are folded. */
+/** Form fields of a realm. All sections but the first are collapsed. */
 export function RealmFields(props: FieldsProps) {
   const t = useT();
   return fieldGroups(props.draft.type).map(({ name, fields }) => {

@@ -1,4 +1,4 @@
-/** Texts of realms by what they stand for. */
+/** Maps realm fields, options and sync actions to their translation keys. */
 import type { RealmField } from '@ryokan/api/schema/realm-options.ts';
 import type { PlainKey } from '../../../i18n/index.ts';
 
@@ -58,7 +58,7 @@ export const helpWords: Partial<Words<RealmField>> = {
   verify: 'realms.help.verify',
 };
 
-/** Choices that are no words of the API. */
+/** Labels for options that are not displayed as their raw API value. */
 export const choiceWords: Readonly<Partial<Record<RealmField, Partial<Words<string>>>>> = {
   mode: {
     ldap: 'realms.choice.mode.ldap',

@@ -21,7 +21,7 @@ import { SyncJobs } from './sync-jobs.tsx';
 
 type Realm = ResultOf<typeof accessRealms>[number];
 
-/** An open dialog: what is done, and with which realm. */
+/** The open dialog and the realm it applies to. */
 interface Open {
   readonly what: 'add' | 'edit' | 'sync' | 'remove';
   readonly realm: string;
@@ -34,7 +34,7 @@ function typeName(type: string, t: Translate): string {
   return known ? typeNames[known] : type;
 }
 
-/** Where users log in, and when the users of directories are fetched. */
+/** Page for authentication realms and their scheduled directory sync jobs. */
 export default function Realms() {
   const t = useT();
   if (!may('dc', 'Sys.Audit')) return <RealmTable />;
@@ -49,7 +49,7 @@ export default function Realms() {
   );
 }
 
-/** The node itself, directories, OpenID providers. */
+/** Table of all realms: built-in realms, directories and OpenID providers. */
 function RealmTable() {
   const t = useT();
   const commentText = useComment();

@@ -7,7 +7,10 @@ import { useT } from '../../../i18n/index.ts';
 import { SyncOptions, syncParams, usualSync } from './sync-options.tsx';
 import { type Preview, SyncPreview } from './sync-preview.tsx';
 
-/** A sync by hand: what it takes over and removes, a preview, and the start of the task. */
+/**
+ * Dialog for a manual sync. The user chooses what to import and remove, can preview the result, and starts
+ * the task.
+ */
 export function SyncDialog({ realm, onClose }: { realm: string; onClose: () => void }) {
   const t = useT();
   const [choice, setChoice] = useState(usualSync);
@@ -34,7 +37,7 @@ export function SyncDialog({ realm, onClose }: { realm: string; onClose: () => v
       <SyncOptions
         value={choice}
         onChange={(next) => {
-          // A preview of other options would mislead.
+          // Discard the preview, because it was computed for the previous options.
           setPreview(undefined);
           setChoice(next);
         }}

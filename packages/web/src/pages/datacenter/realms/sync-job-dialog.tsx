@@ -16,7 +16,7 @@ import type { SyncJob } from './sync-jobs.tsx';
 import { type SyncChoice, SyncOptions, syncParams, usualSync } from './sync-options.tsx';
 
 const schedules = ['hourly', 'daily', '2:30', 'mon..fri 22:00', '8..18:0/30', 'sat *-1..7 3:00'];
-/** What a job may have of its own; without them the realm's settings count. */
+/** Options that a job can override. The realm's settings apply when they are unset. */
 const ownKeys = ['scope', 'enable-new', 'remove-vanished'] as const;
 
 interface Draft {
@@ -24,7 +24,7 @@ interface Draft {
   readonly schedule: string;
   readonly enabled: boolean;
   readonly comment: string;
-  /** Undefined: as the realm says. */
+  /** The job's sync options, or undefined to use the realm's settings. */
   readonly own: SyncChoice | undefined;
 }
 
@@ -38,7 +38,7 @@ function draftOf(job: SyncJob | undefined): Draft {
   return { realm, schedule, enabled: enabled === 1, comment, own };
 }
 
-/** A name for a new job that no other has: `sync-corp`, `sync-corp-2`. */
+/** Returns an unused job ID, such as `sync-corp` or `sync-corp-2`. */
 function freeId(realm: string, jobs: readonly SyncJob[]): string {
   const base = `sync-${realm}`.slice(0, 58);
   const taken = new Set(jobs.map(({ id }) => id));
@@ -67,7 +67,7 @@ async function save(job: SyncJob | undefined, draft: Draft, jobs: readonly SyncJ
   await invalidate(realmSyncJobs);
 }
 
-/** Adds a sync at set times, or changes one; says when it would run next. */
+/** Dialog for adding or editing a scheduled sync job. Shows when the job would run next. */
 export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; onClose: () => void }) {
   const t = useT();
   const [{ job, jobs }] = useState(props);

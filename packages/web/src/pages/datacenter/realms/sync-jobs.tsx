@@ -18,10 +18,10 @@ import { SyncJobDialog } from './sync-job-dialog.tsx';
 
 export type SyncJob = ResultOf<typeof realmSyncJobs>[number];
 
-/** An open dialog; `add` has no job. */
+/** The open dialog and, except for `add`, the job it applies to. */
 type Open = { readonly what: 'add' } | { readonly what: 'edit' | 'remove'; readonly job: SyncJob };
 
-/** Syncs of directories at set times. */
+/** Table of scheduled directory sync jobs. */
 export function SyncJobs() {
   const t = useT();
   const answer = useCall(realmSyncJobs, {}, { everyMs: 60_000 });
@@ -82,7 +82,7 @@ function NextRun({ job }: { job: SyncJob }) {
   return next === undefined ? t('realms.job.never') : <Time at={next} />;
 }
 
-/** The sync that the job would start. */
+/** Starts a sync immediately, using the job's options. */
 async function runNow(t: Translate, job: SyncJob): Promise<void> {
   const { realm, scope, 'enable-new': enableNew, 'remove-vanished': removeVanished } = job;
   await run(t('realms.syncFailed', { realm }), () =>

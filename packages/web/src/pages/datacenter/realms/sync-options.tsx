@@ -5,7 +5,7 @@ import { scopeWords, vanishedWords } from './realm-words.ts';
 const scopes = ['both', 'users', 'groups'] as const;
 const vanished = ['entry', 'acl', 'properties'] as const;
 
-/** What a sync takes over and removes. */
+/** Options that control what a sync imports and removes. */
 export interface SyncChoice {
   readonly scope: (typeof scopes)[number];
   readonly enableNew: boolean;
@@ -14,7 +14,7 @@ export interface SyncChoice {
 
 export const usualSync: SyncChoice = { scope: 'both', enableNew: true, remove: new Set() };
 
-/** As the API takes it. */
+/** Converts the sync options to API parameters. */
 export function syncParams({ scope, enableNew, remove }: SyncChoice) {
   const parts = vanished.filter((one) => remove.has(one));
   return {

@@ -8,7 +8,7 @@ import { changeWords } from './realm-words.ts';
 
 export type Preview = ResultOf<typeof accessRealmPreview>;
 
-/** What a sync finds and would change. */
+/** Shows the users and groups that a sync finds, and the changes it would make. */
 export function SyncPreview({ preview }: { preview: Preview }) {
   const t = useT();
   const { server, users, groups, changes, total } = preview;

@@ -17,7 +17,7 @@ import type { ReplicationJob } from './replication.tsx';
 
 const usualSchedule = '*/15';
 
-/** Adds a replication job, or changes one. */
+/** Dialog for adding or editing a replication job. */
 export function ReplicationDialog(props: {
   jobs: readonly ReplicationJob[];
   job?: ReplicationJob;

@@ -28,12 +28,12 @@ import { ReplicationDialog } from './replication-dialog.tsx';
 
 export type ReplicationJob = ResultOf<typeof replicationList>[number];
 
-/** Copies get older while people look. */
+/** Polling interval that keeps the displayed age of the replicas current. */
 const everyMs = 5000;
 
 type Open = { readonly dialog: 'add' } | { readonly dialog: 'edit' | 'remove'; readonly job: ReplicationJob };
 
-/** The replication jobs of all nodes, and how old their copies are. */
+/** Page that lists the replication jobs of all nodes and the age of their replicas. */
 export default function Replication() {
   const t = useT();
   const answer = useCall(replicationList, {}, { everyMs });

@@ -1,4 +1,4 @@
-/** Changing and removing the definition of a storage: entries of a menu, and the dialogs that they open. */
+/** Menu entries and dialogs for editing or removing a storage definition. */
 import { storageDelete, storageList } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
@@ -8,7 +8,7 @@ import { type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { type StorageDefinition, StorageDialog } from './storage-dialog.tsx';
 
-/** An open dialog: what is done, and with which storage. */
+/** The open dialog and the storage it applies to. */
 export interface OpenDefinition {
   readonly what: 'edit' | 'remove';
   readonly definition: StorageDefinition;
@@ -51,7 +51,7 @@ export function StorageDefinitionDialog(
   );
 }
 
-/** The menu of the storage's own page. */
+/** Actions menu on the detail page of a storage. */
 export default function StorageActions(props: { definition: StorageDefinition; onRemoved?: () => void }) {
   const t = useT();
   const { definition } = props;

@@ -1,4 +1,7 @@
-/** The definition of a storage as its form has it, and back: which properties there are comes from the API's own facts. */
+/**
+ * Converts between a storage definition and its form state. The available options come from the API's storage
+ * type metadata.
+ */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { storageList } from '@ryokan/api/methods/storage/storage.ts';
 import {
@@ -17,11 +20,14 @@ export interface StorageDraft {
   readonly values: FieldValues;
 }
 
-/** Are new backups on this storage deduplicated? */
+/** Returns true if new backups on this storage are deduplicated. */
 export const deduplicates = (type: string, option: unknown): boolean =>
   type === 'pbs' || type === 's3' || Boolean(Number(option ?? 0));
 
-/** Where the data is, in one line: `nas.example.com:/export`, `pve/data`, `/mnt/disk`. */
+/**
+ * Returns the location of the storage as a single line, such as `nas.example.com:/export`, `pve/data` or
+ * `/mnt/disk`.
+ */
 export function placeOf(definition: StorageDefinition): string {
   const first = (...options: readonly StorageOption[]) =>
     options.map((option) => definition[option]).find((value) => value !== undefined && value !== '');
@@ -33,7 +39,10 @@ export function placeOf(definition: StorageDefinition): string {
   return join('/', first('endpoint', 'vgname', 'pool', 'path'), first('bucket', 'thinpool'));
 }
 
-/** Properties in the order of the form; those that are set once only for a new storage. */
+/**
+ * Returns the options of a storage type in form order. Options that cannot be changed later are included only
+ * for a new storage.
+ */
 export function formOptions(type: string, isNew: boolean): StorageOption[] {
   const facts = storageTypeFacts(type);
   const keepsBackups = facts?.content.some((one) => one === 'backup');
@@ -48,7 +57,10 @@ export const newDraft = (type: string): StorageDraft => ({
   values: {},
 });
 
-/** A value of a definition as its field has it: switches travel as 0 and 1, and a path that has to be mounted counts as yes. */
+/**
+ * Converts a stored option to its form value. The API sends booleans as 0 and 1, and a path in
+ * `is_mountpoint` counts as "yes".
+ */
 function fieldValue(option: StorageOption, value: unknown): FieldValue {
   if (value === undefined || value === null) return undefined;
   if (storageOptionSchema(option).type === 'boolean') return Boolean(Number(value));
@@ -66,7 +78,10 @@ export function draftOf(definition: StorageDefinition): StorageDraft {
   };
 }
 
-/** Contents in the usual order; what is not known here stays where it stands. */
+/**
+ * Joins the selected content types in their standard order. Unknown types are appended in their original
+ * order.
+ */
 export function contentText(type: string, chosen: readonly string[]): string {
   const usual: readonly string[] = storageTypeFacts(type)?.content ?? [];
   return [
@@ -75,7 +90,10 @@ export function contentText(type: string, chosen: readonly string[]): string {
   ].join(',');
 }
 
-/** What a changed form sends: values that differ, and `delete` for those that are gone. */
+/**
+ * Returns the update parameters: the values that changed, plus a `delete` list of the options that were
+ * cleared.
+ */
 export function changesOf(
   type: string,
   before: StorageDraft,

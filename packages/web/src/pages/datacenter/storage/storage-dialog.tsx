@@ -1,4 +1,4 @@
-/** The dialog of a storage's definition, loaded with its texts when it opens. */
+/** Lazy-loads the storage form and its translations when the dialog opens. */
 import { Suspense } from 'react';
 import { lazyPage } from '../../../i18n/lazy-page.ts';
 import type { StorageDefinition } from './storage-definition.ts';

@@ -1,4 +1,7 @@
-/** Fields of a storage's own properties, and the search for what a server or node has to offer. */
+/**
+ * Form fields for type-specific storage options, and the scan that discovers exports, shares and pools on a
+ * server or node.
+ */
 import { Button, ExpandableSection } from '@patternfly/react-core';
 import {
   scanCifs,
@@ -25,7 +28,7 @@ import { deduplicates } from './storage-definition.ts';
 import { EncryptionField } from './storage-key.tsx';
 
 const mono = true;
-/** Every property has its words: the compiler finds one that was forgotten. */
+/** Label and help text of each option. The type is exhaustive, so a missing option is a compile error. */
 const words: Readonly<Record<Exclude<StorageOption, Unasked>, FieldTexts>> = {
   path: { label: 'storage.folder', help: 'storage.folderHelp', placeholder: '/mnt/data', mono },
   server: { label: 'storageOption.server', placeholder: 'nas.example.com', mono },
@@ -81,14 +84,17 @@ const words: Readonly<Record<Exclude<StorageOption, Unasked>, FieldTexts>> = {
   nodes: { label: 'storageOption.nodes', help: 'storageOption.nodesHelp', placeholder: 'pve1,pve2', mono },
 };
 
-/** Set by other dialogs, by the command line, or by a field of its own. */
+/**
+ * Options without a generic form field. They have a dedicated field, or are set in other dialogs or on the
+ * command line.
+ */
 type Unasked =
   | ('encryption-key' | 'master-pubkey' | 'content' | 'disable' | 'max-protected-backups')
   | ('bwlimit' | 'create-base-path' | 'create-subdirs' | 'mkdir' | 'content-dirs');
 
 const secret = new Set<StorageOption>(['password', 'keyring']);
 
-/** What few storages need. */
+/** Rarely used options, shown in the collapsed "advanced" section. */
 const advanced = new Set<StorageOption>([
   ...(['options', 'subdir', 'smbversion', 'data-pool', 'namespace', 'krbd', 'blocksize'] as const),
   ...(['base', 'mountpoint', 'fill-limit', 'saferemove', 'tagged_only', 'format', 'preallocation'] as const),
@@ -96,7 +102,7 @@ const advanced = new Set<StorageOption>([
   ...(['prune-backups', 'nodes'] as const),
 ]);
 
-/** Where the values of a property can be looked up. */
+/** Fetches the possible values of an option from a node. */
 type Scan = (node: string, values: FieldValues) => Promise<string[]>;
 const text = (value: FieldValues[string]) => String(value ?? '');
 const scans: Readonly<Partial<Record<StorageOption, Scan>>> = {
@@ -207,7 +213,8 @@ export function StorageFields(props: {
         onFound={setFound}
       />
     ) : null;
-  // A backup server tells nothing without a password, which stands below.
+  // Proxmox Backup Server cannot be scanned without a password, so its scan button goes below the login
+  // fields.
   const needsLogin = type === 'pbs';
   return (
     <>
@@ -230,11 +237,14 @@ export function StorageFields(props: {
   );
 }
 
-/** Asks one node: pools and volume groups are its own, and servers may be open to some nodes only. */
+/**
+ * Runs the scans on a selected node. The node matters because pools and volume groups are local, and a server
+ * may only be accessible from some nodes.
+ */
 function ScanButton(props: {
   readonly scans: readonly [StorageOption, Scan][];
   readonly values: FieldValues;
-  /** What has to be known of a server before it can be asked. */
+  /** Options that must be filled in before the server can be scanned. */
   readonly needs: readonly StorageOption[];
   readonly onFound: (found: Readonly<Partial<Record<StorageOption, readonly string[]>>>) => void;
 }) {
@@ -253,7 +263,7 @@ function ScanButton(props: {
         if (option === 'thinpool' && !values.vgname) continue;
         const names = await ask(node, values);
         found[option] = names;
-        // The pools of the only volume group are what comes next.
+        // If there is only one volume group, scan its thin pools right away.
         if (option === 'vgname' && !values.vgname && names.length === 1)
           values = { ...values, vgname: names[0] };
       }

@@ -34,14 +34,14 @@ const isShared = (type: StorageTypeName) => storageTypeFacts(type)?.shared ?? fa
 const keepsDisks = (type: StorageTypeName) =>
   storageTypeFacts(type)?.content.some((one) => one === 'images') ?? false;
 
-/** What people want first decides among the types. */
+/** Storage types grouped by use case, because that is what users choose by first. */
 const typeGroups = [
   { title: 'storageHelp.ofNode', types: typeNames.filter((type) => !isShared(type)) },
   { title: 'storageHelp.ofAll', types: typeNames.filter((type) => isShared(type) && keepsDisks(type)) },
   { title: 'storageHelp.ofBackups', types: typeNames.filter((type) => !keepsDisks(type)) },
 ] as const satisfies readonly { title: PlainKey; types: readonly StorageTypeName[] }[];
 
-/** What each type is good for. */
+/** Help text that describes the typical use of each storage type. */
 const help: Readonly<Record<StorageTypeName, PlainKey>> = {
   btrfs: 'storageHelp.btrfs',
   cifs: 'storageHelp.cifs',
@@ -57,7 +57,7 @@ const help: Readonly<Record<StorageTypeName, PlainKey>> = {
   zfspool: 'storageHelp.zfspool',
 };
 
-/** Defines a storage, or changes one; the node tries it out before it is saved. */
+/** Form for creating or editing a storage. The node tests the storage before the definition is saved. */
 export default function StorageForm(props: {
   definition?: StorageDefinition | undefined;
   onClose: () => void;

@@ -1,9 +1,12 @@
-/** The key of encrypted backups in the form of a storage. */
+/** Storage form field for the backup encryption key. */
 import { useState } from 'react';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 
-/** `value`: undefined for none, `autogen`, the file of a key, or the fingerprint of the present one. */
+/**
+ * `value` is `autogen`, the contents of a key file, the fingerprint of the current key, or undefined for no
+ * encryption.
+ */
 export function EncryptionField(props: {
   readonly value: string | undefined;
   readonly onChange: (value: string | undefined) => void;

@@ -18,7 +18,7 @@ import { type OpenDefinition, StorageDefinitionDialog, storageEntries } from './
 import { placeOf } from './storage-definition.ts';
 import { type StorageDefinition, StorageDialog } from './storage-dialog.tsx';
 
-/** Storage definitions of the datacenter, with the nodes that have them. */
+/** Page that lists the storage definitions of the datacenter and the nodes that each one is available on. */
 export default function DatacenterStorage() {
   const t = useT();
   const answer = useCall(storageList, {});
@@ -133,13 +133,16 @@ function StorageLink({ name, on }: { name: string; on: Resource | undefined }) {
   return on ? <Link to={`/storage/${on.node}/${name}`}>{name}</Link> : <span className="ry-id">{name}</span>;
 }
 
-/** Of the node that has the least left; undefined when no node tells. */
+/**
+ * Returns the used fraction of the storage on the node where it is fullest, or undefined if no node reports
+ * its usage.
+ */
 function usedShare(rows: readonly Resource[]): number | undefined {
   const shares = rows.flatMap(({ disk, maxdisk }) => (disk !== undefined && maxdisk ? [disk / maxdisk] : []));
   return shares.length > 0 ? Math.max(...shares) : undefined;
 }
 
-/** `ISO images, Backups`. */
+/** Returns the translated names of the content types, such as `ISO images, Backups`. */
 const contentNames = (content: string | undefined, t: Translate): string =>
   contentTypes
     .filter(({ type }) => (content ?? '').split(',').includes(type))

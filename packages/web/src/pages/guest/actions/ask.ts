@@ -1,19 +1,19 @@
-/** Questions about guests that any part of the page may put: the frame has the dialogs (guest-dialogs.tsx). */
+/** Lets any component open a guest action dialog. The app frame renders the dialogs (guest-dialogs.tsx). */
 import { useSyncExternalStore } from 'react';
 import type { PowerAction } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { confirmText, runAction } from './guest-run.ts';
 
-/** Actions with a form of their own. */
+/** Actions that have their own form. */
 export type FormAction = 'clone' | 'migrate' | 'template' | 'hibernate' | 'remove';
 
 export type Question =
   | { readonly action: PowerAction | FormAction; readonly guest: Guest }
-  /** The same for many guests at once. */
+  /** Bulk action on several guests. */
   | { readonly action: PowerAction; readonly guests: readonly Guest[] };
 
 let current: Question | undefined;
-/** The page on which it was put. */
+/** Path of the page on which the dialog was opened. */
 let askedOn = '';
 const listeners = new Set<() => void>();
 
@@ -23,7 +23,7 @@ export function ask(question: Question | undefined): void {
   for (const listener of listeners) listener();
 }
 
-/** A question does not go along to another page. */
+/** Closes the dialog if the user has navigated to a different page. */
 export function dropQuestionOfOtherPage(path: string): void {
   if (current && askedOn !== path) ask(undefined);
 }
@@ -38,7 +38,7 @@ export function useQuestion(): Question | undefined {
   );
 }
 
-/** Does what interrupts nothing at once, and asks before the rest. */
+/** Runs a non-disruptive action immediately. Asks for confirmation before any other action. */
 export function requestAction(guest: Guest, action: PowerAction): void {
   if (confirmText(guest, action)) ask({ guest, action });
   else void runAction(guest, action);

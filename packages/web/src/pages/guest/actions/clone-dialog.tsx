@@ -15,10 +15,10 @@ import { useT } from '../../../i18n/index.ts';
 import { startClone, useHindrance } from './copy-calls.ts';
 import { runAction } from './guest-run.ts';
 
-/** '' keeps each disk on the storage where it is. */
+/** An empty storage ID keeps each disk on its current storage. */
 const sameStorage = '';
 
-/** A copy of a guest, of a snapshot of it, or a clone that shares a template's disks. */
+/** Dialog for creating a full clone of a guest or snapshot, or a linked clone of a template. */
 export default function CloneDialog(props: {
   guest: Guest;
   template: boolean;
@@ -144,7 +144,7 @@ export default function CloneDialog(props: {
   );
 }
 
-/** Starts a clone when it is complete; a clone that fails tells so itself. */
+/** Starts the clone once the clone task succeeds. A failed task is reported separately. */
 async function startAfter(upid: string, clone: GuestRef): Promise<void> {
   const done = await taskDone(upid).then(
     () => true,

@@ -1,4 +1,4 @@
-/** Operations of each kind of guest on states and copies of it: snapshots, clones, templates, volumes that move. */
+/** API calls for snapshots, clones, templates and volume moves, for both VMs and containers. */
 
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcFeature } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -48,21 +48,21 @@ export function copyCalls(guest: Pick<GuestRef, 'type'>): (typeof calls)[GuestRe
   return calls[guest.type];
 }
 
-/** What changes when a snapshot does. */
+/** Queries to invalidate when a snapshot changes. */
 export const snapshotReads = [qemuSnapshots, lxcSnapshots] as const;
 
-/** What a clone is given beside what belongs to one kind. */
+/** Clone parameters for either guest type. */
 export type CloneRequest = Pick<
   ParamsOf<typeof lxcClone>,
   'newid' | 'full' | 'snapname' | 'storage' | 'target'
 > & {
   /** Host name of a container, name of a VM. */
   readonly name?: string;
-  /** Of VMs only. */
+  /** Disk format. Applies to VMs only. */
   readonly format?: ParamsOf<typeof qemuClone>['format'];
 };
 
-/** Starts the task that makes a clone; its UPID. */
+/** Starts the clone task and returns its UPID. */
 export function startClone({ type, node, vmid }: GuestRef, request: CloneRequest): Promise<string> {
   const { name, format, ...common } = request;
   if (type === 'lxc') {
@@ -80,7 +80,10 @@ export function startClone({ type, node, vmid }: GuestRef, request: CloneRequest
 type MoveQemu = ParamsOf<typeof qemuMoveDisk>;
 type MoveLxc = ParamsOf<typeof lxcMoveVolume>;
 
-/** A volume goes to another storage or, with `target-vmid`, to another guest. `to` is its key there. */
+/**
+ * Request to move a volume to another storage or, with `target-vmid`, to another guest. `to` is the config
+ * key in the target guest.
+ */
 export type MoveRequest = Pick<
   MoveQemu,
   'storage' | 'delete' | 'bwlimit' | 'target-vmid' | 'target-digest'
@@ -89,7 +92,10 @@ export type MoveRequest = Pick<
   readonly format?: MoveQemu['format'];
 };
 
-/** Starts the task that moves the volume of `key`; its UPID. The keys come from the guest's own configuration. */
+/**
+ * Starts the task that moves the volume at `key` and returns its UPID. The casts are safe because the keys
+ * come from the guest's config.
+ */
 export function startMove(target: DialogTarget, key: string, request: MoveRequest): Promise<string> {
   const { node, vmid, digest } = target;
   const { to, format, ...rest } = request;
@@ -108,8 +114,8 @@ export function startMove(target: DialogTarget, key: string, request: MoveReques
 }
 
 /**
- * Why a container cannot do something with its volumes, in the words of the node: which one and what would help. Undefined
- * when it can, when it is not known yet, and for VMs.
+ * Returns the node's explanation of why a container's volumes do not support a feature, including the
+ * affected volume and a remedy. Returns undefined if the feature is supported, while loading, and for VMs.
  */
 export function useHindrance(
   guest: GuestRef,

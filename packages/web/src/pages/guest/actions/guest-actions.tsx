@@ -12,7 +12,7 @@ import { useT } from '../../../i18n/index.ts';
 import { openSpice } from '../console/spice.ts';
 import { manageEntries, powerEntries } from './guest-menu.ts';
 
-/** Buttons of a guest: what cannot be done now stands there too, with the reason. */
+/** Action buttons of a guest. Unavailable actions stay visible, but are disabled and show the reason. */
 export function GuestActions(props: { guest: Guest; state: GuestState; spice: boolean }) {
   const { guest, state, spice } = props;
   const t = useT();
@@ -52,7 +52,7 @@ export function GuestActions(props: { guest: Guest; state: GuestState; spice: bo
   );
 }
 
-/** Shut down, and behind the arrow whatever else switches a guest. */
+/** Split button for Shut down, with the other power actions in its dropdown. */
 function PowerButton({ main, entries }: { main: MenuEntry | undefined; entries: readonly MenuEntry[] }) {
   const t = useT();
   const [open, setOpen] = useState(false);

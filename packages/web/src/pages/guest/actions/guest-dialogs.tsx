@@ -12,7 +12,7 @@ import MigrateDialog from './migrate-dialog.tsx';
 import RemoveGuestDialog from './remove-dialog.tsx';
 import TemplateDialog from './template-dialog.tsx';
 
-/** The dialog for what was asked about a guest, or about many. */
+/** Renders the dialog for the requested action on one or more guests. */
 export default function GuestDialogs({ question }: { question: Question }) {
   const onClose = () => ask(undefined);
   if ('guests' in question) return <BulkDialog {...question} onClose={onClose} />;
@@ -40,7 +40,7 @@ function PowerDialog(props: { guest: Guest; action: PowerAction; onClose: () => 
   const t = useT();
   const { guest, action, onClose } = props;
   const tasks = useTasks();
-  // Stop does not wait for a shutdown that is under way: it ends it.
+  // Stop aborts a shutdown that is in progress instead of waiting for it.
   const overrules = action === 'stop' && shutdownTasks(tasks, guest.vmid).length > 0;
   return (
     <ConfirmDialog
@@ -70,7 +70,7 @@ function BulkDialog(props: { guests: readonly Guest[]; action: PowerAction; onCl
       danger={isRisky(action)}
       onClose={onClose}
       run={async () => {
-        // A message tells how it went: with many guests it takes a while.
+        // Do not wait, because this can take a while with many guests. A toast reports the result.
         void runForAll(guests, action);
       }}
     >

@@ -1,4 +1,4 @@
-/** What can be done with a guest, as entries of a menu: the same in tables, in the resource tree and on its own page. */
+/** Builds the action menu of a guest, which is shared by the tables, the resource tree and the guest page. */
 import {
   type ActionState,
   type GuestAction,
@@ -22,7 +22,10 @@ const privileges: Readonly<Partial<Record<GuestAction, string>>> = {
   snapshot: 'VM.Snapshot',
 };
 
-/** Why the user cannot do something with a guest now; undefined when it is possible. */
+/**
+ * Returns the reason why the user cannot run an action on a guest right now, or undefined if the action is
+ * available.
+ */
 export function reasonAgainst(
   one: ActionState | undefined,
   guest: Guest,
@@ -38,15 +41,15 @@ export function reasonAgainst(
 export interface GuestMenuOptions {
   readonly can: Can;
   readonly t: Translate;
-  /** How many nodes the cluster has. */
+  /** Number of nodes in the cluster. */
   readonly nodes: number;
-  /** Fresher than the list's, where it is known. */
+  /** Guest state, if the caller has a more recent one than the resource list. */
   readonly state?: GuestState;
 }
 
 const isRisky = (action: GuestAction) => action === 'stop' || action === 'reset';
 
-/** Power actions in the order of the menu. */
+/** Returns the entries for the power actions, in menu order. */
 export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'nodes'>): MenuEntry[] {
   const { can, t, state = guestState(guest) } = options;
   const actions = new Map(guestActions(state).map((one) => [one.action, one]));
@@ -71,7 +74,7 @@ export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'node
     );
 }
 
-/** Console, clone, template, removal. */
+/** Returns the entries for console, clone, migrate, convert to template and remove. */
 export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
   const { can, t, state = guestState(guest) } = options;
   const actions = new Map(guestActions(state).map((one) => [one.action, one]));
@@ -98,7 +101,7 @@ export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntr
   ];
 }
 
-/** Everything, for rows of lists. A template has no power to switch. */
+/** Returns the full menu for a table row. Templates have no power actions. */
 export function guestMenu(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
   const power = guest.template ? [] : powerEntries(guest, options);
   return [...power, ...manageEntries(guest, options)];

@@ -1,4 +1,4 @@
-/** What the buttons of a guest call, and what they are called. */
+/** Labels and API calls for the action buttons of a guest. */
 import { ApiError } from '@ryokan/api/client.ts';
 import type { GuestAction } from '@ryokan/api/guest-actions.ts';
 import { clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
@@ -11,12 +11,12 @@ import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { toast, toastError } from '../../../components/feedback/toasts.tsx';
 import { type PlainKey, type Translate, translate } from '../../../i18n/index.ts';
 
-/** Whether a guest of this kind has an action that is one call. */
+/** Returns true if the string names a power action that this guest type supports. */
 export function hasPower(guest: Pick<GuestRef, 'type'>, word: string): word is PowerAction {
   return Object.hasOwn(powerOf(guest).power, word);
 }
 
-/** Words of the actions that switch a guest; `actionLabels` has those of all actions. */
+/** Labels of the power actions. `actionLabels` covers all actions. */
 export const powerLabels = {
   start: 'guest.start',
   shutdown: 'guest.shutdown',
@@ -39,13 +39,18 @@ export const actionLabels: Readonly<Record<GuestAction, PlainKey>> = {
   remove: 'guest.remove',
 };
 
-/** A console in a window of its own; `port` names a serial port of a VM instead of its screen. */
+/**
+ * Opens a console in a separate window. If `port` is given, opens that serial port of the VM instead of its
+ * display.
+ */
 export function openConsoleWindow(guest: Pick<GuestRef, 'type' | 'vmid'>, port?: string): void {
   const path = `/console/${guest.type}/${guest.vmid}${port ? `/${port}` : ''}`;
   window.open(path, `ryokan-console-${guest.vmid}-${port ?? 'vnc'}`, 'popup,width=1040,height=820');
 }
 
-/** Actions that interrupt the guest's work ask first, and say what happens; undefined for the others. */
+/**
+ * Returns the confirmation text for a disruptive action, or undefined if the action needs no confirmation.
+ */
 export function confirmText(guest: Pick<GuestRef, 'type'>, action: PowerAction): PlainKey | undefined {
   return powerOf(guest).confirm[action];
 }
@@ -75,7 +80,7 @@ export function reasonText(key: string, lock: string | undefined, t: Translate):
   }
 }
 
-/** Shutdowns of a guest that are under way. */
+/** Returns the running shutdown and reboot tasks of a guest. */
 export function shutdownTasks(tasks: readonly Task[], vmid: number): Task[] {
   return tasks.filter(
     (task) =>
@@ -87,7 +92,7 @@ export function shutdownTasks(tasks: readonly Task[], vmid: number): Task[] {
 
 const runningTasks = () => queryClient.getQueryData<Task[]>(callKey(clusterTasks, {})) ?? [];
 
-/** Starts the task of an action. */
+/** Starts the task for a power action. */
 export function startAction(
   guest: GuestRef,
   action: PowerAction,
@@ -96,13 +101,13 @@ export function startAction(
   const { node, vmid } = guest;
   const method = powerOf(guest).power[action];
   if (!method) return Promise.resolve();
-  // A shutdown holds the guest until it gives up; a stop must not wait for that.
+  // A shutdown holds the guest lock until it finishes or times out, and a stop must not wait for it.
   const overrule =
     action === 'stop' && shutdownTasks(runningTasks(), vmid).length > 0 ? { 'overrule-shutdown': true } : {};
   return api.call(method, { node, vmid, ...overrule, ...more });
 }
 
-/** Starts the task of an action; failures become a message. */
+/** Starts the task for a power action and shows any failure as a toast. */
 export async function runAction(
   guest: GuestRef & { readonly name?: string | undefined },
   action: PowerAction,
@@ -114,7 +119,8 @@ export async function runAction(
   await run(title, () =>
     startAction(guest, action).catch((error: unknown) => {
       if (!(error instanceof ApiError && error.text?.id === 'guest.mayRunElsewhere')) throw error;
-      // Without a quorum a person has to decide, who reads here what is at risk.
+      // Without quorum, the guest may be running on another node. Explain the risk and let the user decide
+      // whether to start it anyway.
       toast({
         variant: 'warning',
         title,
@@ -128,10 +134,13 @@ export async function runAction(
   );
 }
 
-/** Calls at the same time when many guests are meant. */
+/** Maximum number of concurrent API calls in a bulk action. */
 const concurrency = 4;
 
-/** The same for many guests: their tasks are in the task bar, and one message names those that were refused. */
+/**
+ * Starts a power action for several guests. The tasks appear in the task bar, and a single toast lists the
+ * guests whose request failed.
+ */
 export async function runForAll(guests: readonly Guest[], action: PowerAction): Promise<void> {
   const left = [...guests];
   const refused: string[] = [];

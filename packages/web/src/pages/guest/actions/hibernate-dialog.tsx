@@ -10,7 +10,10 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
-/** Saves the memory of a guest to a storage and ends it; the next start goes on from there. */
+/**
+ * Dialog for hibernating a VM, which saves its memory to a storage and stops it. The next start resumes from
+ * the saved state.
+ */
 export default function HibernateDialog({ guest, onClose }: { guest: Guest; onClose: () => void }) {
   const t = useT();
   const format = useFormat();

@@ -13,7 +13,7 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
-/** '' keeps the name of each storage. */
+/** An empty storage ID keeps each disk on the storage with the same name. */
 const sameStorage = '';
 
 interface Props {
@@ -21,7 +21,10 @@ interface Props {
   readonly onClose: () => void;
 }
 
-/** Moves a guest to another node, running or not; what it takes along is shown before. */
+/**
+ * Dialog for migrating a running or stopped guest to another node. Shows which disks and guests will move
+ * with it.
+ */
 export default function MigrateDialog(props: Props) {
   return props.guest.type === 'lxc' ? <MigrateContainer {...props} /> : <MigrateVm {...props} />;
 }
@@ -97,10 +100,10 @@ function MigrateContainer({ guest, onClose }: Props) {
 interface Found {
   readonly nodes: readonly string[];
   readonly excluded: Readonly<Record<string, Obstacles>>;
-  /** Guests under HA that move along. */
+  /** HA resources that migrate together with this guest. */
   readonly companions: readonly string[];
   readonly disks: readonly { readonly volid: string; readonly size?: number | undefined }[];
-  /** Devices or directories of the node that forbid the migration. */
+  /** Host devices or directories that block the migration. */
   readonly bound: readonly string[];
   readonly help: string;
 }

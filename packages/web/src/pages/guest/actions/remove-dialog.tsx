@@ -11,7 +11,10 @@ import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { volumesOf } from '../config/config-model.ts';
 
-/** Removing a guest: names each volume that goes, and wants its number (or name) typed. */
+/**
+ * Confirms the removal of a guest. Lists the volumes that will be deleted and requires the user to type the
+ * VMID or name.
+ */
 export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; onClose: () => void }) {
   const t = useT();
   const navigate = useNavigate();

@@ -15,7 +15,7 @@ import { configReads } from '../config/use-entries.ts';
 
 const documents = { qemu: qemuDocument, lxc: lxcDocument } as const;
 
-/** The document of a guest whose configuration cannot be read, with the lines that are wrong, to set it right by hand. */
+/** Editor for manually repairing a guest config that cannot be parsed. Lists the invalid lines. */
 export default function RepairDialog({ guest, onClose }: { guest: Guest; onClose: () => void }) {
   const t = useT();
   const { node, vmid } = guest;

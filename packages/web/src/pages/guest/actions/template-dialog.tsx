@@ -10,7 +10,10 @@ import { volumesOf } from '../config/config-model.ts';
 import { currentName, type Snapshot } from '../snapshots/snapshot-tree.ts';
 import { copyCalls } from './copy-calls.ts';
 
-/** Making a template: there is no way back, and a guest with snapshots cannot become one. */
+/**
+ * Confirms converting a guest to a template. The conversion is irreversible and is not possible if the guest
+ * has snapshots.
+ */
 export default function TemplateDialog({ guest, onClose }: { guest: Guest; onClose: () => void }) {
   const t = useT();
   const { node, vmid } = guest;

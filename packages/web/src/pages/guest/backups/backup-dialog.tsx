@@ -12,7 +12,7 @@ import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { type BackupMode, backupModes, modeHelp, modeNames } from './modes.ts';
 
-/** Backs up one guest now. */
+/** Dialog for starting an immediate backup of one guest. */
 export default function BackupDialog(props: { guest: Guest; state: GuestState; onClose: () => void }) {
   const t = useT();
   const format = useFormat();

@@ -47,7 +47,7 @@ const isImmutable = (volume: Volume): boolean => (volume['immutable-until'] ?? 0
 
 export const storageOf = (volid: string): string => volid.slice(0, volid.indexOf(':'));
 
-/** The backups of a guest on all storages of its node. */
+/** Lists the backups of a guest across all storages of its node. */
 export default function Backups({ guest, state }: GuestTabProps) {
   const t = useT();
   const can = useCan();
@@ -192,7 +192,7 @@ function useColumns(): Column<Volume>[] {
       title: t('content.date'),
       width: 'min(13rem, 34vw)',
       sort: (volume) => volume.ctime,
-      // A restore point is chosen by its date.
+      // Show an absolute date, because users choose a restore point by date.
       render: (volume) => (volume.ctime ? format.dateTime(volume.ctime) : '–'),
     },
     {

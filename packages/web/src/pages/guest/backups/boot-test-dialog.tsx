@@ -9,7 +9,7 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
-/** Proves that a backup restores: it boots as a temporary guest. */
+/** Dialog that tests a backup by restoring and booting it as a temporary guest. */
 export default function BootTestDialog(props: { guest: Guest; volume: Volume; onClose: () => void }) {
   const t = useT();
   const format = useFormat();

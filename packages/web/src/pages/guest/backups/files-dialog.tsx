@@ -21,7 +21,7 @@ import { storageOf } from './backups.tsx';
 
 type Entry = ResultOf<typeof fileRestoreList>[number];
 
-/** Looks around in a backup and saves single files and folders from it. */
+/** Dialog for browsing a backup and downloading individual files and directories. */
 export default function FilesDialog(props: { guest: Guest; volume: Volume; onClose: () => void }) {
   const t = useT();
   const format = useFormat();
@@ -118,7 +118,7 @@ export default function FilesDialog(props: { guest: Guest; volume: Volume; onClo
   );
 }
 
-/** A disk of an archive: its files can be read once it is unpacked. */
+/** Offers to unpack a disk in a backup archive, which is required before its files can be browsed. */
 function PackedDisk(props: { node: string; volume: string; disk: string; onUnpacked: () => void }) {
   const t = useT();
   const { node, volume, disk, onUnpacked } = props;

@@ -1,4 +1,4 @@
-/** What is known of a guest's backups: what is missing, or that all is well. */
+/** Badges that show the gaps in a guest's backup coverage, or that there are none. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { textIn } from '@ryokan/api/text.ts';
@@ -22,7 +22,10 @@ const findings = {
   'never-tested': { words: 'coverage.neverTested', tone: 'info' },
 } as const satisfies Record<Finding, { words: Key; tone: Tone }>;
 
-/** One guest without a backup comes before any number of guests without a boot test. */
+/**
+ * Sort weights by severity. A missing backup outranks any number of minor findings, such as a missing boot
+ * test.
+ */
 const weights = { bad: 100, warn: 10, info: 1 } as const;
 
 export const weightOf = (state: BackupState): number =>
@@ -43,7 +46,7 @@ export function Findings({ state }: { state: BackupState }) {
   });
 }
 
-/** The same for one guest on its own page. */
+/** Fetches and shows the backup findings of a single guest, for use on the guest's page. */
 export function GuestFindings({ vmid }: { vmid: number }) {
   const { data } = useCall(guestBackupStates, {}, { enabled: may('dc', 'Sys.Audit') });
   const state = data?.find((one) => one.vmid === vmid);

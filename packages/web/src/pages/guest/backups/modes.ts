@@ -1,4 +1,4 @@
-/** How a running guest is backed up. */
+/** Backup modes for a running guest. */
 import type { Key } from '../../../i18n/index.ts';
 
 export const backupModes = ['snapshot', 'suspend', 'stop'] as const;

@@ -19,20 +19,28 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
-/** A new guest; the guest itself again; one of its disks; its configuration alone. */
+/**
+ * Restore mode: create a new guest, overwrite the existing guest, restore a single disk, or restore only the
+ * config.
+ */
 type Way = 'new' | 'over' | 'disk' | 'config';
 
-/** Keys of the disks in the backup of a VM, from the comments in its configuration. */
+/** Returns the keys of the disks in a VM backup, parsed from the `#qmdump#map` comments in its config. */
 function useDisksIn(node: string, volume: string, enabled: boolean): string[] {
   const { data = '' } = useCall(backupConfig, { node, volume }, { enabled });
   return [...data.matchAll(/^#qmdump#map:([^:]+):/gm)].map(([, key = '']) => key);
 }
 
-/** Makes a new guest of a backup, or puts the guest back; that wants its number or name typed. */
+/**
+ * Dialog for restoring a backup as a new guest or over the existing one. To overwrite, the user must type the
+ * guest's VMID or name.
+ */
 export default function RestoreDialog(props: {
-  /** Where to restore, and whose backup it is. */
+  /** The guest that the backup belongs to. The restore runs on this guest's node. */
   guest: GuestRef & { readonly name?: string | undefined };
-  /** Undefined when the guest is not there any more: then there is only a new one to make. */
+  /**
+   * Undefined if the guest no longer exists, in which case the backup can only be restored as a new guest.
+   */
   state?: GuestState;
   volume: Volume;
   onClose: () => void;

@@ -9,11 +9,11 @@ import type { Entries } from './use-entries.ts';
 /** A kind of device that can be added. */
 export interface Addable {
   readonly group: DeviceGroup;
-  /** Of this kind a guest has one at most, with this key. */
+  /** Config key of the device, if a guest can have at most one device of this kind. */
   readonly only?: string;
 }
 
-/** Kinds of devices that can be added to a guest. */
+/** Menu for adding a device to a guest. */
 export function AddMenu(props: {
   addable: readonly Addable[];
   disabled: boolean;
@@ -24,7 +24,7 @@ export function AddMenu(props: {
   const [open, setOpen] = useState(false);
   const isTaken = ({ only }: Addable) => only !== undefined && props.entries.has(only);
   const [first, second] = props.addable;
-  // Of one kind there is nothing to choose.
+  // With only one kind of device, show a plain button instead of a menu.
   if (first && !second)
     return (
       <Button

@@ -1,4 +1,4 @@
-/** Sending a change of a guest's configuration, and saying when it works. */
+/** Submits a guest config change and tells the user when it takes effect. */
 import { ApiError } from '@ryokan/api/client.ts';
 import { qemuConfigSetAsync } from '@ryokan/api/methods/qemu/qemu.ts';
 import type { TObject } from '@ryokan/api/schema/types.ts';
@@ -11,22 +11,34 @@ import { toast } from '../../../components/feedback/toasts.tsx';
 import { translate } from '../../../i18n/index.ts';
 import { configReads } from './use-entries.ts';
 
-/** Keys to set, as the API takes them; `delete` names keys to remove. */
+/** Config keys to set, in API format. `delete` lists the keys to remove. */
 export type ConfigChange = Readonly<Record<string, string>>;
 
 export interface DialogTarget extends GuestRef {
-  /** Of the configuration that the dialog shows: a change by somebody else in between is refused. */
+  /**
+   * Digest of the config that the dialog displays. The update is rejected if someone else changed the config
+   * in the meantime.
+   */
   readonly digest: string | undefined;
-  /** True: say whether a change works at once or waits for the next start. */
+  /**
+   * If true, the user is notified whether the change took effect immediately or is pending until the next
+   * start.
+   */
   readonly running?: boolean;
 }
 
-/** Whether a refusal is one of the running guest alone: the change is stored, and nothing is left to do in its form. */
+/**
+ * Returns true if only the hotplug failed. The change is still stored as pending, so there is nothing to
+ * correct in the form.
+ */
 export const isStoredAllTheSame = (error: unknown): boolean =>
   error instanceof ApiError &&
   Object.values(error.errors).some((text) => text.startsWith('hotplug problem - '));
 
-/** Applies a change. Disks of VMs are made by a task; everything else is done when the call answers. */
+/**
+ * Applies a config change. VM disks are created by a background task. All other changes are complete when the
+ * API call returns.
+ */
 export async function applyChange(
   target: DialogTarget,
   change: ConfigChange,
@@ -48,14 +60,15 @@ export async function applyChange(
       ...checked.value,
     });
     follow(upid);
-    // Its failure is told as that of any task.
+    // Ignore a failure here, because it is reported like that of any other task.
     if (upid && target.running)
       void taskDone(upid).then(
         () => tellWhen(target, change),
         () => undefined,
       );
   } else {
-    // What the running guest refuses is stored all the same, and waits with its reason.
+    // Refresh the config even on error. A change that fails to hotplug is still stored as pending, along with
+    // the reason.
     await api
       .call(method, { node: target.node, vmid: target.vmid, ...checked.value })
       .finally(() => invalidate(...configReads));
@@ -64,7 +77,10 @@ export async function applyChange(
   await invalidate(...configReads);
 }
 
-/** Of a running guest: whether the change works at once (hotplug) or waits for the next start. */
+/**
+ * Shows a toast that says whether a change to a running guest was hotplugged or is pending until the next
+ * start.
+ */
 async function tellWhen(target: DialogTarget, change: ConfigChange): Promise<void> {
   const { delete: removed = '', ...set } = change;
   const keys = new Set([...Object.keys(set), ...removed.split(',')]);

@@ -6,7 +6,7 @@ import { applyChange, type ConfigChange, type DialogTarget, isStoredAllTheSame }
 export interface ConfigDialogProps {
   readonly title: string;
   readonly target: DialogTarget;
-  /** What to send; undefined while the form is not complete. */
+  /** The change to submit, or undefined while the form is incomplete. */
   readonly change: ConfigChange | undefined;
   readonly asTask?: boolean;
   readonly submit?: string;
@@ -14,10 +14,11 @@ export interface ConfigDialogProps {
   readonly children: ReactNode;
 }
 
-/** A form that changes the configuration of a guest. */
+/** Form dialog that submits a change to a guest's config. */
 export function ConfigDialog(props: ConfigDialogProps) {
   const t = useT();
-  // With the digest of what the form was filled with: what somebody else changes while it is open is not written over.
+  // Keep the digest from when the form was opened, so that concurrent changes by other users are not
+  // overwritten.
   const [target] = useState(props.target);
   const { title, change, onClose, children } = props;
   return (

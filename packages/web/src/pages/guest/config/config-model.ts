@@ -1,6 +1,6 @@
 /**
- * A guest's configuration as its pages show it: devices with their present and pending values, drives, volumes. Pure
- * functions over the answers of `config` and `pending`.
+ * Pure functions that turn the `config` and `pending` API responses into the model for the guest pages:
+ * devices with current and pending values, drives and volumes.
  */
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { driveAddress, qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
@@ -10,7 +10,7 @@ import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { type TextsByProperty, textIn } from '@ryokan/api/text.ts';
 import { localized } from '../../../i18n/messages.ts';
 
-/** Configuration as the API answers it: numbers, texts, property strings. */
+/** Guest config as returned by the API. Values are numbers, strings or property strings. */
 export type Config = Readonly<Record<string, unknown>>;
 
 export interface PendingRow {
@@ -22,16 +22,16 @@ export interface PendingRow {
   readonly texts?: TextsByProperty | undefined;
 }
 
-/** One key with what it is now and what it becomes at the next start. */
+/** A config key with its current value and the value it will have after the next start. */
 export interface ConfigEntry {
   readonly key: string;
   /** Undefined when the key exists only as a pending addition. */
   readonly value: string | undefined;
   /** Undefined when nothing is pending. */
   readonly pending: string | undefined;
-  /** True: goes at the next start. */
+  /** True if the key will be removed at the next start. */
   readonly removing: boolean;
-  /** Why the running guest does not have it yet, in the language of the page. */
+  /** Localized reason why the change could not be applied to the running guest. */
   readonly reason?: string | undefined;
 }
 
@@ -49,7 +49,7 @@ export function entriesOf(rows: readonly PendingRow[]): Map<string, ConfigEntry>
   return entries;
 }
 
-/** What a key will be after the next start; undefined when it will not be there. */
+/** Returns the value that a key will have after the next start, or undefined if the key will be unset. */
 export function future(entry: ConfigEntry | undefined): string | undefined {
   if (!entry || entry.removing) return undefined;
   return entry.pending ?? entry.value;
@@ -59,7 +59,7 @@ export function hasPending(entry: ConfigEntry): boolean {
   return entry.pending !== undefined || entry.removing;
 }
 
-/** Parses a drive of any bus; undefined when the text is none. */
+/** Parses a drive on any bus. Returns undefined if the text is not a valid drive. */
 export function readDrive(key: string, text: string): QemuDrive | undefined {
   const fields =
     propertyStringFields((qemuConfigFields as Record<string, TSchema>)[key] as TSchema) ?? scsiDriveFields;
@@ -74,7 +74,10 @@ export function isCdrom(drive: QemuDrive): boolean {
   return drive.media === 'cdrom';
 }
 
-/** Whether a CD-ROM carries the data for cloud-init: `local:100/vm-100-cloudinit.qcow2`, `local:cloudinit`. */
+/**
+ * Returns true if the drive holds a cloud-init volume, such as `local:100/vm-100-cloudinit.qcow2` or
+ * `local:cloudinit`.
+ */
 export function isCloudInit(drive: QemuDrive): boolean {
   return /(?::|[-/])cloudinit\b/.test(drive.file);
 }
@@ -95,17 +98,21 @@ export interface GuestVolume {
   readonly size?: string | undefined;
 }
 
-/** A volume of `local:100/vm-100-disk-0.qcow2,size=8G`, of any device of any guest; undefined for other things. */
+/**
+ * Extracts the volume ID and size from a VM or container device, such as
+ * `local:100/vm-100-disk-0.qcow2,size=8G`. Returns undefined if the device is not backed by a guest-owned
+ * volume.
+ */
 export function readVolume(text: string): { volid: string; size: string | undefined } | undefined {
   const parts = text.split(',').map((part) => /^(?:(\w+)=)?(.*)$/s.exec(part) ?? []);
   const option = (...names: readonly string[]) => parts.find(([, name = '']) => names.includes(name))?.[2];
   const volid = option('', 'file', 'volume') ?? '';
-  // Directories and devices of the node are not the guest's own, nor are CD-ROM images.
+  // Host directories, host devices and CD-ROM images are not owned by the guest.
   if (volid.startsWith('/') || !volid.includes(':') || option('media') === 'cdrom') return undefined;
   return { volid, size: option('size') };
 }
 
-/** Volumes that belong to the guest: what removing it removes. */
+/** Returns the volumes that the guest owns, which are deleted when the guest is removed. */
 export function volumesOf(config: Config): GuestVolume[] {
   const volumes: GuestVolume[] = [];
   for (const [key, value] of Object.entries(config)) {
@@ -115,7 +122,10 @@ export function volumesOf(config: Config): GuestVolume[] {
   return volumes.sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-/** The first free key of a family (`scsi` → `scsi2`) among the keys of a kind; undefined when all are taken. */
+/**
+ * Returns the first unused key with the given prefix (such as `scsi2` for `scsi`) that `fields` defines, or
+ * undefined if all are taken.
+ */
 export function freeKey(
   family: string,
   taken: ReadonlySet<string>,
@@ -152,7 +162,7 @@ export type DeviceGroup =
   | 'numanode'
   | 'unused'
   | 'other'
-  // Of containers only:
+  // Containers only:
   | 'swap'
   | 'cpu'
   | 'rootfs'
@@ -183,7 +193,7 @@ const groupPatterns: readonly (readonly [RegExp, DeviceGroup])[] = [
   [/^unused\d+$/, 'unused'],
 ];
 
-/** What kind of device a key is; undefined for keys that are options and not hardware. */
+/** Returns the device group of a config key, or undefined if the key is an option rather than hardware. */
 export function deviceGroup(key: string, value: string): DeviceGroup | undefined {
   if (driveAddress(key)) {
     const drive = readDrive(key, value);
@@ -193,13 +203,16 @@ export function deviceGroup(key: string, value: string): DeviceGroup | undefined
   return groupPatterns.find(([pattern]) => pattern.test(key))?.[1];
 }
 
-/** Boot devices in order, as `boot: order=scsi0;ide2` has them; undefined when the order is the default one. */
+/**
+ * Parses the boot devices from a value such as `order=scsi0;ide2`. Returns undefined if the default order
+ * applies.
+ */
 export function bootOrder(boot: string | undefined): string[] | undefined {
   const match = /(?:^|,)order=([^,]*)/.exec(boot ?? '');
   return match ? (match[1] ?? '').split(';').filter(Boolean) : undefined;
 }
 
-/** Keys one can boot from: disks, CD-ROMs and network devices, each in the order of its number. */
+/** Returns the keys of bootable devices (disks, CD-ROMs and network devices), sorted by bus and index. */
 export function bootable(keys: Iterable<string>): string[] {
   const order = ['scsi', 'virtio', 'sata', 'ide', 'net'];
   const parts = (key: string) => /^([a-z]+)(\d+)$/.exec(key);

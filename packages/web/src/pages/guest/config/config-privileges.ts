@@ -1,6 +1,6 @@
 /**
- * Which privilege the server wants for a key of a guest's configuration, so that nothing is offered that would be
- * refused. The rule itself stands in the server (api/policy/qemu-permissions.ts and lxc-permissions.ts).
+ * Maps guest config keys to the privileges they require, so that the UI does not offer changes the server
+ * would reject. Mirrors the server's rules in api/policy/qemu-permissions.ts and lxc-permissions.ts.
  */
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import type { Guest } from '../../../api/rows.ts';
@@ -26,11 +26,11 @@ const rules: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** Undefined: only root@pam may set it. */
+/** Returns the privilege required to set a key, or undefined if only root@pam may set it. */
 export const privilegeOfKey = (key: string): string | undefined =>
   rules.find(([pattern]) => pattern.test(key))?.[1];
 
-/** A first key of each kind of device, for those that are still to be added. */
+/** A representative config key for each device group, used to check the permission to add such a device. */
 const keysOfGroups: Readonly<Partial<Record<DeviceGroup, string>>> = {
   disk: 'scsi0',
   cloudinit: 'scsi0',
@@ -49,7 +49,7 @@ const keysOfGroups: Readonly<Partial<Record<DeviceGroup, string>>> = {
   mountpoint: 'mp0',
 };
 
-/** Options of VMs that also change what the node does. */
+/** VM options that also affect the node, and therefore require `Sys.Modify` as well. */
 const ofNode: ReadonlySet<string> = new Set(['startup', 'affinity']);
 
 export interface MayEdit {
@@ -57,7 +57,7 @@ export interface MayEdit {
   readonly group: (group: DeviceGroup) => boolean;
 }
 
-/** What of a guest's configuration the user may change. */
+/** Returns checks for which config keys and device groups the user may change. */
 export function useMayEdit(guest: Guest): MayEdit {
   const can = useCan();
   const isRoot = useSession()?.username === 'root@pam';

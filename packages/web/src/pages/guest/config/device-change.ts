@@ -1,4 +1,6 @@
-/** Texts of the configuration made from what a form says; options that the form does not show are kept. Pure. */
+/**
+ * Pure functions that build config values from form input. Options that the form does not show are preserved.
+ */
 import { formatPropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
 import type { QemuDrive } from '@ryokan/api/schema/qemu-drive.ts';
@@ -8,7 +10,7 @@ import { readDrive } from './config-model.ts';
 
 const schemaOf = (key: string) => (qemuConfigFields as Record<string, TSchema>)[key];
 
-/** The options that the bus of a drive's key has. */
+/** Returns the schema of the options for a drive key, which depends on the bus. */
 export function driveFields(key: string): TObject {
   const schema = schemaOf(key);
   const fields = schema && propertyStringFields(schema);
@@ -16,7 +18,7 @@ export function driveFields(key: string): TObject {
   return fields;
 }
 
-/** Writes a drive for its key; options that the key's bus does not know are left out. */
+/** Serializes a drive for the given key, dropping options that its bus does not support. */
 export function driveString(key: string, drive: Partial<QemuDrive>): string {
   const fields = driveFields(key);
   const known = Object.fromEntries(
@@ -27,12 +29,12 @@ export function driveString(key: string, drive: Partial<QemuDrive>): string {
   return formatPropertyString(fields, known);
 }
 
-/** A drive's text with some options changed; undefined removes an option. */
+/** Returns the drive string with the given options changed. An undefined value removes the option. */
 export function changeDrive(key: string, text: string, change: Partial<QemuDrive>): string {
   return driveString(key, { ...readDrive(key, text), ...change });
 }
 
-/** `virtio=MAC,bridge=vmbr0,…`: the short form that other tools write. */
+/** Serializes a network device in the short form that other tools use, as in `virtio=MAC,bridge=vmbr0,…`. */
 export function netString(net: Partial<QemuNet> & { model: QemuNet['model'] }): string {
   const { model, macaddr, ...rest } = net;
   const known = Object.fromEntries(
@@ -44,8 +46,8 @@ export function netString(net: Partial<QemuNet> & { model: QemuNet['model'] }): 
 }
 
 /**
- * What to send for keys of a form: new values, and in `delete` the keys that were there and are empty now. Undefined
- * when nothing changes.
+ * Returns the update parameters for a form: the changed values, plus a `delete` list of the keys that were
+ * cleared. Returns undefined if nothing changed.
  */
 export function changeOf(
   before: Readonly<Record<string, string | undefined>>,

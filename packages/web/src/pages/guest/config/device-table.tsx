@@ -26,19 +26,19 @@ import { changeDrive } from './device-change.ts';
 import { DeviceIcon, DeviceValue, deviceName } from './device-text.tsx';
 import { dialogTarget, type Entries, revert } from './use-entries.ts';
 
-/** Tasks that change disks for longer than a moment. */
+/** Types of long-running tasks that modify disks. */
 const diskTasks = new Set(['qmmove', 'resize', 'qmconfig', 'move_volume']);
 
-/** Devices of a guest with their pending changes, and what can be done with each. */
+/** Table of a guest's devices with their pending changes and actions. */
 export function DeviceTable(
   props: GuestTabProps & {
     entries: Entries;
     label: string;
     layout: DeviceLayout;
     addable: readonly Addable[];
-    /** Said in place of a table without rows. */
+    /** Message to show instead of an empty table. */
     empty?: { readonly title: string; readonly body: string };
-    /** The forms; loaded when the first one opens. */
+    /** The dialog component, which is lazy-loaded on first use. */
     Dialogs: ComponentType<DeviceDialogsProps>;
   },
 ) {
@@ -47,7 +47,8 @@ export function DeviceTable(
   const target = dialogTarget(guest, state, entries);
   const rows = useMemo(() => deviceRows(entries, layout), [entries, layout]);
   const running = useTasksOf(guest.vmid, diskTasks);
-  // With what it was opened on: a change by somebody else in between is refused by its digest, not written over.
+  // Capture the config and digest when the dialog opens, so that a concurrent change by another user causes
+  // an error instead of being overwritten.
   const [dialog, setDialog] = useState<Omit<DeviceDialogsProps, 'onClose'>>();
   const openDialog = (open: OpenDialog) => setDialog({ open, target, entries });
   const edit = guestAction('edit', state);
@@ -122,13 +123,16 @@ export function DeviceTable(
   );
 }
 
-/** Volumes with fixed contents, and the image that the node writes: there is nothing in them to edit. */
+/**
+ * Device groups with nothing to edit: volumes with fixed contents and the cloud-init image, which the node
+ * generates.
+ */
 const notEdited = new Set(['efidisk', 'tpm', 'cloudinit']);
 
 const mayEditRow = (row: HardwareRow, may: MayEdit) =>
   row.group === 'cdrom' ? may.group('cdrom') : may.key(row.keys[0] ?? row.id);
 
-/** True for a device that is not on its way out. */
+/** Returns true if the device will be removed at the next start. */
 const isGoing = (row: HardwareRow) => Object.keys(row.next).length === 0 && isRemovable(row);
 
 const isEditable = (row: HardwareRow) => !isGoing(row) && !notEdited.has(row.group);
@@ -157,20 +161,24 @@ function DeviceActions(props: {
   );
 }
 
-/** A disk of a VM can go with its data; a volume of a container is detached first. */
+/**
+ * Returns the label of the remove action. A VM disk can be deleted along with its data, whereas a container
+ * volume must be detached first.
+ */
 function removalWords(row: HardwareRow): PlainKey {
   if (row.group === 'disk') return 'disk.detachMenu';
   return row.group === 'mountpoint' && hasVolume(row) ? 'container.detachMenu' : 'hardware.removeMenu';
 }
 
-/** Disks that can go to another guest. */
+/** Device groups whose volumes can be reassigned to another guest. */
 const givable: ReadonlySet<DeviceGroup> = new Set(['disk', 'unused', 'mountpoint']);
 
-/** What else can be done with a device. */
+/** Menu with the actions of a device other than Edit. */
 function DeviceMenu(props: { row: HardwareRow; target: DialogTarget; onOpen: (open: OpenDialog) => void }) {
   const t = useT();
   const { row, target, onOpen } = props;
-  // Files that change while they are copied would be of no moment at all.
+  // The volumes of a running container cannot be moved, because copying files while they change would give an
+  // inconsistent result.
   const moveReason = target.type === 'lxc' && target.running ? t('reason.stillRunning') : undefined;
   const opening = (mode: 'resize' | 'move' | 'reassign' | 'remove', label: string): MenuEntry => ({
     key: mode,
@@ -203,7 +211,7 @@ function PendingValue({ row }: { row: HardwareRow }) {
   const t = useT();
   const value = (values: HardwareRow['now']) => <DeviceValue group={row.group} id={row.id} values={values} />;
   if (!row.pending) return value(row.now);
-  // Built-in devices are never new or gone: without a value they have their default.
+  // Built-in devices are never added or removed. Without a value, they use their default.
   const added = isRemovable(row) && Object.keys(row.now).length === 0;
   const removed = isRemovable(row) && Object.keys(row.next).length === 0;
   return (

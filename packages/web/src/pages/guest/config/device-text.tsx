@@ -1,4 +1,4 @@
-/** Names, icons and values of devices as the hardware table shows them. */
+/** Renders the names, icons and values of devices in the hardware table. */
 
 import CompactDiscIcon from '@patternfly/react-icons/dist/esm/icons/compact-disc-icon';
 import CubeIcon from '@patternfly/react-icons/dist/esm/icons/cube-icon';
@@ -88,7 +88,10 @@ export function DeviceIcon({ group }: { group: DeviceGroup }) {
   );
 }
 
-/** Values by key, such as a memory row's `{memory: '4096', balloon: '2048'}`. */
+/**
+ * Renders the value of a device row. `values` maps config keys to values, such as
+ * `{memory: '4096', balloon: '2048'}` for the memory row.
+ */
 export function DeviceValue(props: {
   group: DeviceGroup;
   id: string;
@@ -149,7 +152,7 @@ function Device({ text }: { text: DeviceText }) {
   );
 }
 
-/** What is no number has been written by hand: it is shown as it stands. */
+/** Formats a size in MiB. A non-numeric value comes from a hand-edited config and is displayed unchanged. */
 function MebibytesValue({ text }: { text: string | undefined }) {
   const format = useFormat();
   const mib = text || '512';
@@ -159,7 +162,7 @@ function MebibytesValue({ text }: { text: string | undefined }) {
 function MemoryValue({ values }: { values: Readonly<Record<string, string>> }) {
   const t = useT();
   const format = useFormat();
-  // What is no number has been written by hand: it is shown as it stands.
+  // A non-numeric value comes from a hand-edited config and is displayed unchanged.
   const size = (mib = '512') => (/^\d+$/.test(mib) ? format.bytes(Number(mib) * 1024 ** 2) : mib);
   const total = size(values.memory);
   if (values.balloon === '0') return t('hardware.memoryFixed', { size: total });
@@ -183,7 +186,7 @@ function ProcessorValue({ values }: { values: Readonly<Record<string, string>> }
   );
 }
 
-/** `4 (1 socket × 4 cores), x86-64-v2-AES`. */
+/** Formats the CPU topology and model, as in `4 (1 socket × 4 cores), x86-64-v2-AES`. */
 export function processorText(cpu: { sockets: number; cores: number; model: string }, t: Translate): string {
   return t('hardware.processorText', {
     total: cpu.sockets * cpu.cores,

@@ -30,7 +30,7 @@ interface Props {
   readonly onClose: () => void;
 }
 
-/** The dialog of one option; its form goes by the option's kind. */
+/** Dialog for editing one option. The form depends on the kind of option. */
 export default function OptionDialog(props: Props) {
   const { row, entries } = props;
   const value = future(entries.get(row.key));
@@ -63,7 +63,7 @@ export default function OptionDialog(props: Props) {
 
 export type FormProps = Props & { readonly value: string | undefined };
 
-/** The frame of an option's form. */
+/** Dialog wrapper shared by all option forms. */
 export function Dialog(props: Props & { change: ConfigChange | undefined; children: React.ReactNode }) {
   const t = useT();
   return (
@@ -233,7 +233,7 @@ function AgentForm(props: FormProps) {
   );
 }
 
-/** Boot devices in order: dragged with the mouse, or moved with the buttons beside them. */
+/** Form for the boot order. Devices can be reordered by dragging or with the arrow buttons. */
 function BootForm(props: FormProps) {
   const t = useT();
   const [list, setList] = useState(() => bootList(bootOrder(props.value), props.entries.keys()));

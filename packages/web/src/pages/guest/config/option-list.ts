@@ -1,10 +1,10 @@
-/** The options page: which options there are, of what kind, and what they are when nothing is set. */
+/** Defines the rows of the Options tab, with the kind and default value of each option. */
 import { keyboards } from '@ryokan/api/schema/qemu-config.ts';
 import type { PlainKey } from '../../../i18n/index.ts';
 
 export interface OptionChoice {
   readonly value: string;
-  /** A proper name, not translated. */
+  /** Untranslated label, used for proper names. */
   readonly label?: string;
   readonly words?: PlainKey;
 }
@@ -14,13 +14,13 @@ export type OptionKind =
   | {
       readonly kind: 'text';
       readonly mono?: true;
-      /** What no text means. */
+      /** Text to display when the option is unset. */
       readonly empty?: PlainKey;
     }
   | {
       readonly kind: 'choice';
       readonly choices: readonly OptionChoice[];
-      /** Undefined: nothing is chosen until somebody does. */
+      /** Default value. If undefined, nothing is selected initially. */
       readonly preset?: string;
     }
   | { readonly kind: 'number'; readonly min: number; readonly max: number; readonly preset: string }
@@ -31,7 +31,7 @@ export type OptionKind =
   | { readonly kind: 'features' }
   | { readonly kind: 'variables' };
 
-/** Variables as a container's `env` has them, with zero characters between, and as people write them: one a line. */
+/** Converts a container's `env` value, which is NUL-separated, to one variable per line. */
 export const variableLines = (value: string | undefined): string => (value ?? '').split('\0').join('\n');
 
 export const variablesOf = (lines: string): string =>
@@ -40,9 +40,9 @@ export const variablesOf = (lines: string): string =>
     .filter((line) => line.trim() !== '')
     .join('\0');
 
-/** The first line that is no variable. */
+/** Returns the first line that is not a valid `NAME=value` assignment. */
 export const wrongVariable = (lines: string): string | undefined =>
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: a tab may stand in a value, nothing else below the blank
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: a value may contain tabs but no other control characters
   lines.split('\n').find((line) => line.trim() !== '' && !/^\w+=[^\x00-\x08\x0a-\x1f\x7f]*$/.test(line));
 
 export interface OptionRow {
@@ -50,15 +50,15 @@ export interface OptionRow {
   readonly label: PlainKey;
   readonly help?: PlainKey;
   readonly option: OptionKind;
-  /** True: shown only; it cannot be changed. */
+  /** True if the option is read-only. */
   readonly fixed?: true;
-  /** Rows of a group stand together, below its heading. */
+  /** Rows of the same group are displayed together under one heading. */
   readonly group?: OptionGroup;
 }
 
 export type OptionGroup = 'general' | 'start' | 'console' | 'guest' | 'system';
 
-/** The rows of some keys, in this order, as one group. */
+/** Returns the rows for the space-separated `keys`, in that order, assigned to `group`. */
 export function grouped(rows: readonly OptionRow[], group: OptionGroup, keys: string): OptionRow[] {
   return keys.split(' ').flatMap((key) => {
     const row = rows.find((one) => one.key === key);
@@ -168,7 +168,10 @@ export const optionRows: readonly OptionRow[] = [
   ...grouped(allRows, 'system', 'acpi kvm smbios1 vmgenid vmstatestorage hookscript args'),
 ];
 
-/** Windows keeps its clock on local time unless told otherwise. */
+/**
+ * Returns the default of `localtime`, which is true for Windows because it expects the hardware clock to use
+ * local time.
+ */
 export function localtimePreset(ostype: string | undefined): boolean {
   return ostype?.startsWith('w') ?? false;
 }
@@ -179,7 +182,7 @@ export interface Startup {
   readonly down: string;
 }
 
-/** `order=1,up=30`, or just `1`. */
+/** Parses a `startup` value such as `order=1,up=30`, or the short form `1`. */
 export function readStartup(text: string | undefined): Startup {
   const parts = Object.fromEntries(
     (text ?? '').split(',').map((part) => {
@@ -197,7 +200,7 @@ export function writeStartup(startup: Startup): string {
     .join(',');
 }
 
-/** Chosen features; `1` stands for the default ones, `0` for none. */
+/** Returns the enabled hotplug features. `1` means the default set and `0` means none. */
 export function readHotplug(text: string | undefined): readonly string[] {
   if (text === undefined || text === '' || text === '1') return defaultHotplug;
   return text === '0' ? [] : text.split(/[,;]/).filter(Boolean);

@@ -37,7 +37,7 @@ const groupTitles: Readonly<Record<OptionGroup, PlainKey>> = {
   system: 'options.groupSystem',
 };
 
-/** The options of a virtual machine. */
+/** Options tab of a VM. */
 export default function Options(props: GuestTabProps) {
   const t = useT();
   return <OptionTable {...props} label={t('tab.options')} rows={optionRows} />;
@@ -46,11 +46,11 @@ export default function Options(props: GuestTabProps) {
 interface OptionTableProps extends GuestTabProps {
   readonly label: string;
   readonly rows: readonly OptionRow[];
-  /** Stands above the table. */
+  /** Content to display above the table. */
   readonly note?: ReactNode;
 }
 
-/** Options of a guest with their pending changes, each with its form. */
+/** Table of guest options with their pending changes and edit dialogs. */
 export function OptionTable(props: OptionTableProps) {
   const answer = useEntries(props.guest);
   return <Loaded answer={answer}>{(entries) => <Table {...props} entries={entries} />}</Loaded>;
@@ -128,7 +128,7 @@ function OptionValue(props: { row: OptionRow; entry: ConfigEntry | undefined; os
   );
 }
 
-/** A value in words; what is not set shows its default as such. */
+/** Formats an option value for display. An unset option shows its default, labeled as such. */
 function optionText(
   row: OptionRow,
   value: string | undefined,

@@ -1,4 +1,4 @@
-/** A guest's configuration for the tabs that show and change it. */
+/** Provides a guest's config to the tabs that display and edit it. */
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
 import { lxcConfigGet, lxcPending } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuConfigGet, qemuPending } from '@ryokan/api/methods/qemu/qemu.ts';
@@ -15,26 +15,26 @@ import { type ConfigEntry, entriesOf } from './config-model.ts';
 
 export type Entries = ReadonlyMap<string, ConfigEntry>;
 
-/** Every key with its present and its pending value. */
+/** Fetches all config keys with their current and pending values. */
 export function useEntries(guest: GuestRef): Answer<Entries> {
   const { node, vmid } = guest;
   const { data, error, refetch } = useCall(kindOf(guest).pending, { node, vmid });
   const t = useT();
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the reasons are in the language of the page, which t follows
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the reasons are localized, and t changes with the language
   const entries = useMemo(() => data && entriesOf(data), [data, t]);
   return { data: entries, error, refetch };
 }
 
-/** What a dialog changes, with the digest of what it shows. */
+/** Returns the guest that a dialog edits, along with the digest of the displayed config. */
 export function dialogTarget(guest: GuestRef, state: GuestState, entries: Entries): DialogTarget {
   const { type, node, vmid } = guest;
   return { type, node, vmid, digest: entries.get('digest')?.value, running: state.status !== 'stopped' };
 }
 
-/** What changes when the configuration does. */
+/** Queries to invalidate when a guest's config changes. */
 export const configReads = [qemuPending, qemuConfigGet, cloudInitPending, lxcPending, lxcConfigGet] as const;
 
-/** Drops pending changes. */
+/** Discards the pending changes of the given keys. */
 export function revert(guest: GuestRef, keys: readonly string[]): Promise<unknown> {
   const { node, vmid } = guest;
   return run(translate('config.failed'), async () => {

@@ -11,15 +11,17 @@ import { useT } from '../../../i18n/index.ts';
 const serialPorts = ['serial0', 'serial1', 'serial2', 'serial3'] as const;
 type SerialPort = (typeof serialPorts)[number];
 
-/** A terminal on a serial port of a VM, or on the console of a container. */
+/** Terminal for a serial port of a VM or the console of a container. */
 export function GuestTerminal(props: {
   guest: GuestRef;
-  /** Only of a VM; its first port when absent. */
+  /** Serial port of a VM. Defaults to the first port and is ignored for containers. */
   port?: string;
   available: boolean;
   off: ReactNode;
   actions?: ReactNode;
-  /** True: when its shell was left, offer a new one instead of starting it. */
+  /**
+   * If true, the terminal offers a new session when the shell exits instead of reconnecting automatically.
+   */
   once?: boolean;
 }) {
   const t = useT();

@@ -8,7 +8,7 @@ import type { GuestTabProps } from '../guest-page.tsx';
 import { GuestTerminal } from './guest-terminal.tsx';
 import { StoppedGuest } from './stopped-guest.tsx';
 
-/** Serial ports that a console can open; the one shown stands in the URL. */
+/** Console tab for the serial ports of a VM. The selected port is stored in the URL. */
 export default function SerialTab({ guest, state }: GuestTabProps) {
   const t = useT();
   const [search, setSearch] = useSearchParams();

@@ -1,4 +1,6 @@
-/** The screen of a guest in a SPICE viewer, which the browser starts by a downloaded `.vv` file. */
+/**
+ * Opens the display of a VM in a SPICE viewer, which the browser launches through a downloaded `.vv` file.
+ */
 import { qemuSpiceproxy } from '@ryokan/api/methods/qemu/spice.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
@@ -6,10 +8,10 @@ import { api } from '../../../api/session.ts';
 import { translate } from '../../../i18n/index.ts';
 import { viewerFile } from './viewer-file.ts';
 
-/** Asks for an access that is good for some seconds and hands its file to the browser. */
+/** Requests a SPICE ticket, which is valid for a few seconds, and downloads it as a viewer file. */
 export async function openSpice({ node, vmid }: Pick<Guest, 'node' | 'vmid'>): Promise<void> {
   const values = await run(translate('spice.failed'), () =>
-    // The viewer goes the way that the browser came.
+    // Have the viewer connect through the same host name that the browser used.
     api.call(qemuSpiceproxy, { node, vmid, proxy: location.hostname }),
   );
   if (!values) return;

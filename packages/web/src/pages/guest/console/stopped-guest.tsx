@@ -5,7 +5,9 @@ import { useT } from '../../../i18n/index.ts';
 import { runAction } from '../actions/guest-run.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
 
-/** In place of what only a running guest has: why there is nothing, and the button that changes it. */
+/**
+ * Placeholder for content that requires a running guest. Explains why it is empty and offers a Start button.
+ */
 export function StoppedGuest({ guest, state, body }: GuestTabProps & { body?: string }) {
   const t = useT();
   const start = guestAction('start', state);

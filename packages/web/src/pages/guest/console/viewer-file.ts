@@ -1,6 +1,9 @@
-/** Files by which a browser starts a SPICE viewer. Pure. */
+/** Pure functions for the `.vv` files that launch a SPICE viewer. */
 
-/** The text of a file that remote-viewer opens: a section of `key=value` lines (virt-viewer, remote-viewer(1)). */
+/**
+ * Returns the contents of a connection file for remote-viewer, which is one section of `key=value` lines. See
+ * remote-viewer(1) in virt-viewer.
+ */
 export function viewerFile(values: Readonly<Record<string, unknown>>): string {
   const lines = Object.entries(values).map(
     ([key, value]) => `${key}=${String(value).replaceAll('\n', '\\n')}`,
@@ -8,7 +11,10 @@ export function viewerFile(values: Readonly<Record<string, unknown>>): string {
   return ['[virt-viewer]', ...lines, ''].join('\n');
 }
 
-/** Whether the configuration's `vga` has a SPICE display: `qxl`, `qxl2,memory=64`, `type=qxl`. */
+/**
+ * Returns true if the `vga` config value selects a SPICE display, as in `qxl`, `qxl2,memory=64` or
+ * `type=qxl`.
+ */
 export function hasSpice(vga: unknown): boolean {
   return /^(?:type=)?qxl/.test(String(vga ?? ''));
 }

@@ -1,9 +1,9 @@
-/** What the API answers of a container, as its pages show it. Pure. */
+/** Pure functions that prepare container API responses for display. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { lxcInterfaces } from '@ryokan/api/methods/lxc/lxc.ts';
 import { reachable } from '../vm/agent/agent-model.ts';
 
-/** Names of distributions by `ostype`; the rest is shown as it is written. */
+/** Display names of distributions by `ostype`. Other values are displayed unchanged. */
 export const distributions: Readonly<Record<string, string>> = {
   alpine: 'Alpine Linux',
   archlinux: 'Arch Linux',
@@ -17,7 +17,7 @@ export const distributions: Readonly<Record<string, string>> = {
   ubuntu: 'Ubuntu',
 };
 
-/** Addresses that others can reach it by, each with its network device. */
+/** Returns the addresses at which other hosts can reach the container, each with its interface name. */
 export function addressesOf(interfaces: ResultOf<typeof lxcInterfaces>): { name: string; address: string }[] {
   return reachable(
     interfaces.flatMap((iface) =>
@@ -26,7 +26,7 @@ export function addressesOf(interfaces: ResultOf<typeof lxcInterfaces>): { name:
   );
 }
 
-/** Features that are switched on: `nesting`, `mount=nfs;cifs`. */
+/** Returns the enabled features, such as `nesting` or `mount=nfs;cifs`. */
 export function featureNames(features: Readonly<Record<string, unknown>>): string[] {
   return Object.entries(features)
     .filter(([, value]) => value === true || (typeof value === 'string' && value !== ''))
@@ -35,7 +35,7 @@ export function featureNames(features: Readonly<Record<string, unknown>>): strin
 
 export const isAbsolute = (path: string): boolean => /^\/./.test(path);
 
-/** `noatime;nosuid` with an option more, or less when it was there. */
+/** Adds an option to a list such as `noatime;nosuid`, or removes the option if it is already present. */
 export function toggleOption(text: string, option: string): string {
   const options = text.split(';').filter(Boolean);
   return (options.includes(option) ? options.filter((one) => one !== option) : [...options, option]).join(
@@ -43,16 +43,19 @@ export function toggleOption(text: string, option: string): string {
   );
 }
 
-/** How a network device gets its addresses of one family. */
+/** How a network device obtains its IPv4 or IPv6 address. */
 export type AddressMode = 'none' | 'dhcp' | 'auto' | 'static';
 
-/** `dhcp`, `auto`, `manual` and nothing are ways; everything else is an address. */
+/**
+ * Returns the mode of an `ip` or `ip6` value. Any value other than `dhcp`, `auto`, `manual` or undefined is a
+ * static address.
+ */
 export function addressMode(ip: string | undefined): AddressMode {
   if (ip === undefined || ip === 'manual') return 'none';
   return ip === 'dhcp' || ip === 'auto' ? ip : 'static';
 }
 
-/** The first `eth0`, `eth1`, … that no network device has. */
+/** Returns the first unused interface name (`eth0`, `eth1`, …). */
 export function freeInterfaceName(taken: ReadonlySet<string>): string {
   let index = 0;
   while (taken.has(`eth${index}`)) index++;

@@ -3,7 +3,6 @@ import { OptionTable } from '../config/options.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { containerOptions } from './option-rows.ts';
 
-/** The options of a container. */
 export default function ContainerOptions(props: GuestTabProps) {
   const t = useT();
   return <OptionTable {...props} label={t('tab.options')} rows={containerOptions} />;

@@ -57,12 +57,15 @@ export default function ContainerSummary({ guest, state }: GuestTabProps) {
   );
 }
 
-/** Raw lxc.idmap lines make a container unprivileged, too. */
+/** Raw `lxc.idmap` lines also make a container unprivileged. */
 const isUnprivileged = ({ unprivileged, lxc }: Readonly<Record<string, unknown>>): boolean =>
   unprivileged === 1 ||
   (Array.isArray(lxc) && lxc.some((line) => Array.isArray(line) && line[0] === 'lxc.idmap'));
 
-/** Whether root inside is root of the node too. */
+/**
+ * Shows whether the container is unprivileged. If it is not, notes that root in the container is also root on
+ * the node.
+ */
 function Privileges({ unprivileged }: { unprivileged: boolean }) {
   const t = useT();
   return unprivileged ? (

@@ -1,10 +1,10 @@
-/** Values of a container's devices as its tables show them. */
+/** Renders the values of container devices in the resource and network tables. */
 import { lxcNetFields, mountPointFields, rootfsFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { ReactNode } from 'react';
 import { useT } from '../../../i18n/index.ts';
 
-/** `size=8G`, `ro=1`. */
+/** Formats options as `name=value` strings, such as `size=8G` or `ro=on`. */
 const optionTexts = (values: Readonly<Record<string, unknown>>): string[] =>
   Object.entries(values)
     .filter(([, value]) => value !== undefined)
@@ -22,10 +22,10 @@ export function ContainerCpu({ values }: { values: Readonly<Record<string, strin
   );
 }
 
-/** A volume or directory: where it stands in the container, what it is, and its options. */
+/** Shows a mount point: its path in the container, the source volume or directory, and its options. */
 export function MountValue({ id, text }: { id: string; text: string }) {
   const value = readPropertyString(id === 'rootfs' ? rootfsFields : mountPointFields, text).value;
-  // A text that the schema does not know is shown as it is written.
+  // Show the raw text if it does not match the schema.
   if (!value) return <span className="ry-id">{text}</span>;
   const { volume, size, ...rest } = value;
   const { mp, ...options } = { mp: '/', ...rest };
@@ -40,7 +40,7 @@ export function MountValue({ id, text }: { id: string; text: string }) {
   );
 }
 
-/** A network device: its name inside, then what is set of it, each with its word. */
+/** Shows a network device: its interface name in the container, followed by its labeled settings. */
 export function NetDeviceValue({ text }: { text: string }) {
   const t = useT();
   const net = readPropertyString(lxcNetFields, text).value;

@@ -1,4 +1,7 @@
-/** Which form a resource or network device of a container has. Loaded when the first dialog opens. */
+/**
+ * Selects the dialog for a container resource or network device. The module is lazy-loaded when the first
+ * dialog opens.
+ */
 import type { DeviceDialogProps, DeviceDialogsProps } from '../vm/device-dialogs.tsx';
 import { MoveDiskDialog } from '../vm/dialogs/move-disk-dialog.tsx';
 import { ReassignDialog } from '../vm/dialogs/reassign-dialog.tsx';

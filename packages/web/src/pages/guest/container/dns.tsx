@@ -3,7 +3,7 @@ import { OptionTable } from '../config/options.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { nameOptions } from './option-rows.ts';
 
-/** What a container is called and whom it asks for names. */
+/** Tab for the host name and DNS settings of a container. */
 export default function Dns(props: GuestTabProps) {
   const t = useT();
   return (

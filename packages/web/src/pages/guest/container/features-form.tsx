@@ -10,7 +10,7 @@ import { changeOf } from '../config/device-change.ts';
 import type { FormProps } from '../config/option-dialog.tsx';
 import { featureWords } from './words.ts';
 
-/** What a container may do beyond the ordinary, with what each costs in safety. */
+/** Form for the optional features of a container. Explains the security impact of each feature. */
 export default function FeaturesForm({ row, entries, target, value, onClose }: FormProps) {
   const t = useT();
   const before = value ?? '';
@@ -35,7 +35,8 @@ export default function FeaturesForm({ row, entries, target, value, onClose }: F
       )}
       <SchemaFields
         {...fields}
-        // The kernel gives these to unprivileged containers only; privileged ones have them without.
+        // `keyctl`, `mknod` and `force_rw_sys` only apply to unprivileged containers. Privileged containers
+        // already have these abilities.
         names={['nesting', 'fuse', ...(unprivileged ? ['keyctl', 'mknod', 'force_rw_sys'] : [])]}
       />
       <SchemaFields {...fields} names={['mount']} />

@@ -1,4 +1,4 @@
-/** Which keys of a container the tables of its resources and of its network devices show. */
+/** Defines which config keys appear in the resource table and the network table of a container. */
 import type { DeviceGroup } from '../config/config-model.ts';
 import type { DeviceLayout } from '../vm/hardware-model.ts';
 

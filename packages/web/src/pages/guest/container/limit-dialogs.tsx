@@ -1,4 +1,7 @@
-/** Memory, swap and CPU of a container: they change at once, also while it runs. */
+/**
+ * Dialogs for the memory, swap and CPU limits of a container. Changes take effect immediately, even while it
+ * is running.
+ */
 import { useState } from 'react';
 import { NumberField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -9,7 +12,7 @@ import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
 
 const preset = '512';
 
-/** `memory` or `swap`, whichever the row is. */
+/** Edits `memory` or `swap`, depending on the selected row. */
 export function MemoryDialog({ group, row, target, onClose }: DeviceDialogProps) {
   const t = useT();
   const format = useFormat();

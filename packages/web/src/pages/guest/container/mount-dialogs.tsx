@@ -1,4 +1,4 @@
-/** Mount points of a container, and the options of its root file system. */
+/** Dialogs for the mount points and the root file system options of a container. */
 import { ExpandableSection } from '@patternfly/react-core';
 import { lxcConfigFields, mountPointFields, rootfsFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -19,7 +19,10 @@ import { mountWords } from './words.ts';
 
 type Way = 'volume' | 'directory';
 
-/** A new volume or a directory of the node; with a row, an unused volume that gets a place again. */
+/**
+ * Adds a mount point backed by a new volume or a host directory. If `row` is given, reattaches that unused
+ * volume instead.
+ */
 export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
   const unused = row && volumeOf(row)?.volid;
@@ -108,7 +111,7 @@ const withoutVolumeOptions = ({ quota: _, acl: __, backup: ___, mountoptions: __
 const absoluteProblem = (text: string, problem: string) =>
   text === '' || isAbsolute(text.trim()) ? undefined : problem;
 
-/** The options of the root file system or of a mount point that is there. */
+/** Edits the options of the root file system or of an existing mount point. */
 export function EditMountDialog(props: DeviceDialogProps & { row: HardwareRow }) {
   const t = useT();
   const { row, target, onClose } = props;
@@ -117,7 +120,7 @@ export function EditMountDialog(props: DeviceDialogProps & { row: HardwareRow })
   const text = row.next[row.id] ?? '';
   const before = readPropertyString(fields, text).value;
   const [values, setValues] = useState((before ?? {}) as FieldValues);
-  // A text that the schema does not know is edited as it is written.
+  // Fall back to editing the raw text if it does not match the schema.
   if (!before) return <TextDialog {...props} row={row} />;
   const write = (all: FieldValues) => formatPropertyString(fields, all as typeof before);
   const next = write({ ...values, ...(root ? {} : { mp: String(values.mp ?? '').trim() }) });
@@ -167,10 +170,10 @@ const mountOptions = ['noatime', 'lazytime', 'discard', 'nodev', 'noexec', 'nosu
 function MountOptions(props: {
   values: FieldValues;
   onChange: (values: FieldValues) => void;
-  /** True: a directory or device of the node, whose file system is the node's affair. */
+  /** True for a host directory or device, whose file system is managed by the host. */
   bind: boolean;
   root?: boolean;
-  /** True: the volume is made with the mount point. */
+  /** True if the volume is created together with the mount point. */
   fresh: boolean;
 }) {
   const t = useT();

@@ -16,13 +16,16 @@ import { netDeviceWords } from './words.ts';
 
 const write = (net: LxcNet) => formatPropertyString(lxcNetFields, net);
 
-/** Names of the network devices that the container has or gets. */
+/** Returns the interface names that the container will have once its pending changes are applied. */
 function interfaceNames(entries: Entries): Set<string> {
   const texts = [...entries.values()].filter(({ key }) => /^net\d+$/.test(key)).map(future);
   return new Set(texts.flatMap((text) => readPropertyString(lxcNetFields, text ?? '').value?.name ?? []));
 }
 
-/** A network device: its bridge, its addresses, its limits. They change while the container runs. */
+/**
+ * Dialog for the bridge, addresses and limits of a network device. Changes are hotplugged into a running
+ * container.
+ */
 export function NetDeviceDialog(props: DeviceDialogProps) {
   const t = useT();
   const { target, entries, row, onClose } = props;
@@ -36,7 +39,7 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
   useEffect(() => {
     if (!touched && first) setNet((netDevice) => ({ ...netDevice, bridge: first }));
   }, [touched, first]);
-  // A text that the schema does not know is edited as it is written.
+  // Fall back to editing the raw text if it does not match the schema.
   if (row && !before) return <TextDialog {...props} row={row} />;
   const set = (part: Partial<LxcNet>) => {
     setTouched(true);
@@ -113,7 +116,7 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
   );
 }
 
-/** How the network device gets its addresses of one family, and which when they are given here. */
+/** Fields for the IPv4 or IPv6 address mode, plus the address and gateway in static mode. */
 function AddressFields(props: {
   id: string;
   label: string;

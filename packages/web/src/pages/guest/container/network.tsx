@@ -11,7 +11,7 @@ const Dialogs = lazy(() => import('./dialogs.tsx'));
 
 const addable: readonly Addable[] = [{ group: 'netDevice' }];
 
-/** The network devices of a container. */
+/** Tab that lists the network devices of a container. */
 export default function Network(props: GuestTabProps) {
   const t = useT();
   const answer = useEntries(props.guest);

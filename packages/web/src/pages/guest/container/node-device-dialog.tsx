@@ -4,7 +4,7 @@ import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
 import { PropertyDialog } from '../vm/dialogs/property-dialog.tsx';
 import { deviceWords } from './words.ts';
 
-/** A device of the node, such as /dev/ttyUSB0, that the container may use. */
+/** Dialog for passing a host device, such as /dev/ttyUSB0, through to the container. */
 export function NodeDeviceDialog(props: DeviceDialogProps) {
   const key = props.row?.id ?? freeKey('dev', new Set(props.entries.keys()), lxcConfigFields) ?? 'dev0';
   return (

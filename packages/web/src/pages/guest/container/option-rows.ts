@@ -1,4 +1,4 @@
-/** Options of a container: those of its own page, and those of its names. */
+/** Row definitions for the Options and DNS tabs of a container. */
 import { grouped, type OptionRow } from '../config/option-list.ts';
 import { distributions } from './container-model.ts';
 

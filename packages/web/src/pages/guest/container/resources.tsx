@@ -11,7 +11,7 @@ const Dialogs = lazy(() => import('./dialogs.tsx'));
 
 const addable: readonly Addable[] = [{ group: 'mountpoint' }, { group: 'device' }];
 
-/** What a container has of the node: memory, CPUs, file systems, devices. */
+/** Tab that lists the resources of a container: memory, CPUs, file systems and devices. */
 export default function Resources(props: GuestTabProps) {
   const t = useT();
   const answer = useEntries(props.guest);

@@ -7,7 +7,10 @@ import { GuestTerminal } from '../console/guest-terminal.tsx';
 import { StoppedGuest } from '../console/stopped-guest.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
 
-/** The console of a container: a login at a terminal, its console device or a shell, as its option `cmode` says. */
+/**
+ * Console tab of a container. Depending on the `cmode` option, it opens a login terminal, the console device
+ * or a shell.
+ */
 export default function TerminalTab({ guest, state }: GuestTabProps) {
   const t = useT();
   const { data: config } = useGuestConfig(guest);

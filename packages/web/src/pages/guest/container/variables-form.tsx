@@ -5,7 +5,7 @@ import { changeOf } from '../config/device-change.ts';
 import { Dialog, type FormProps } from '../config/option-dialog.tsx';
 import { variableLines, variablesOf, wrongVariable } from '../config/option-list.ts';
 
-/** The environment of a container's first process, a variable a line. */
+/** Form for the environment of a container's init process, with one variable per line. */
 export default function VariablesForm(props: FormProps) {
   const t = useT();
   const { row, value } = props;

@@ -1,4 +1,4 @@
-/** What the fields of a container's property strings are called. */
+/** Labels and help texts for the fields of container property strings. */
 import type { FieldTexts } from '../../../forms/schema-field.tsx';
 
 type Words = Readonly<Record<string, FieldTexts>>;

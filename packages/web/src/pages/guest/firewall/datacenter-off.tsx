@@ -8,7 +8,7 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { changed, datacenterFirewall } from './firewall-calls.ts';
 
-/** Without the datacenter's switch no rule has an effect, wherever it stands. */
+/** Warns that the datacenter firewall is disabled, in which case no rule at any level has an effect. */
 export function DatacenterOff() {
   const t = useT();
   const [asking, setAsking] = useState(false);
@@ -41,7 +41,10 @@ export function DatacenterOff() {
   );
 }
 
-/** The switch, for pages that know nothing of it yet: their warning stands above everything else, which it would push down. */
+/**
+ * Fetches whether the datacenter firewall is disabled. Pages wait for `isLoading` to clear, because the
+ * warning is at the top and would shift their content down.
+ */
 export function useDatacenterSwitch(): { readonly isLoading: boolean; readonly isOff: boolean } {
   const { data, isLoading } = useCall(clusterFirewall.options.get, {}, { enabled: may('dc', 'Sys.Audit') });
   return { isLoading, isOff: data !== undefined && !data.enable };

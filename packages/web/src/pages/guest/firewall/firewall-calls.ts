@@ -1,6 +1,6 @@
 /**
- * Reading and changing the firewall of a guest, a node or the datacenter: after each change all that is shown of it is
- * asked again.
+ * API calls for the firewall of a guest, a node or the datacenter. All firewall queries are refetched after
+ * each change.
  */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
@@ -23,18 +23,21 @@ export type IpSet = ResultOf<typeof guestFirewall.ipset.list>[number];
 export type SetMember = ResultOf<typeof guestFirewall.ipset.members>[number];
 export type Options = ResultOf<typeof guestFirewall.options.get>;
 
-/** The owner of the firewall. */
+/** The object whose firewall is displayed or edited. */
 export interface Target {
   readonly level: 'guest' | 'node' | 'datacenter' | 'group';
-  /** Only of a guest's. */
+  /** Set only for a guest firewall. */
   readonly guest?: GuestRef;
-  /** Operations of its level; those of all levels have the same parameters, besides the ones in `path`. */
+  /** API methods for this level. All levels take the same parameters, except for those in `path`. */
   readonly calls: typeof guestFirewall;
-  /** What the paths of the operations name. */
+  /** Path parameters for the API methods. */
   readonly path: { readonly node: string; readonly vmid: number };
-  /** Whether the user may change it. */
+  /** Whether the user may change the firewall. */
   readonly mayChange: boolean;
-  /** The node whose own traffic it filters: changes are on trial there until they are confirmed. */
+  /**
+   * The node whose own traffic this firewall filters. That node reverts a change unless the client confirms
+   * it.
+   */
   readonly onTrial?: string;
 }
 
@@ -44,7 +47,10 @@ export function firewallOf(guest: GuestRef, mayChange: boolean): Target {
   return { level: 'guest', guest, calls, path: { node, vmid }, mayChange };
 }
 
-/** The other levels lack some operations, which their pages do not use. */
+/**
+ * Builds a target for a level other than a guest. These levels lack some of the methods in `calls`, but their
+ * pages never use those methods.
+ */
 const target = (
   level: Target['level'],
   calls: unknown,
@@ -55,7 +61,7 @@ const target = (
   calls: calls as Target['calls'],
   path: path as Target['path'],
   mayChange,
-  // The datacenter's rules are tried on the node that this page comes from.
+  // Datacenter rules are confirmed on the node that serves this page.
   onTrial: path.node ?? 'localhost',
 });
 
@@ -78,28 +84,35 @@ const shown = [
   ...[clusterFirewall.groups.list, clusterFirewall.groups.rules.list],
 ];
 
-/** The node gathers changes for a moment before it loads them; only then does the status tell of them (ms). */
+/**
+ * Delay in ms before refetching the status. The node batches changes briefly before loading them, so the
+ * status lags behind.
+ */
 const settleTime = 400;
 
-/** Asks anew. */
+/** Refetches all firewall queries. */
 export async function refresh(): Promise<void> {
   await invalidate(...shown);
   setTimeout(() => void invalidate(guestFirewall.status, containerFirewall.status), settleTime);
 }
 
-/** A change without a dialog: a failure becomes a message. */
+/** Runs a change that has no dialog. A failure is shown as a toast. */
 export function change(target: Target, call: () => Promise<unknown>): void {
   void run(translate('firewall.changeFailed'), () => changed(target, call())).then(refresh);
 }
 
-/** A change made in a dialog, which shows the failure. */
+/**
+ * Waits for a change and, if it affects a node's own traffic, confirms it over a new connection. Throws on
+ * failure so that the calling dialog can show the error.
+ */
 export async function changed({ onTrial }: Pick<Target, 'onTrial'>, call: Promise<unknown>): Promise<void> {
   await call;
   try {
     if (onTrial !== undefined)
       await overNewConnection((signal) => api.call(nodeFirewall.keep, { node: onTrial }, { signal }));
   } catch (error) {
-    // The dialog says at once why it failed: after the rules are reverted, the browser may need another half a minute to get through.
+    // Do not await the refresh, so that the dialog shows the error immediately. After the rules are reverted,
+    // the browser may need another 30 seconds to reconnect.
     void refresh();
     throw error;
   }

@@ -19,13 +19,13 @@ import { FirewallOptions } from './options.tsx';
 import { Rules } from './rules.tsx';
 import { IpSets } from './sets.tsx';
 
-/** What of a guest's traffic passes: rules in their order, options, names for addresses, and what was dropped. */
+/** Firewall tab of a guest, with its rules, options, aliases, IP sets and packet log. */
 export default function Firewall({ guest }: GuestTabProps) {
   const can = useCan();
   const mayChange = canOnGuest(can, guest, 'VM.Config.Network');
   const target = useMemo(() => firewallOf(guest, mayChange), [guest, mayChange]);
   const { data: status, error } = useCall(target.calls.status, target.path);
-  // Its warnings stand above everything else, which they would push down.
+  // Wait for the status, because its warnings are at the top and would shift the content down.
   if (!status && !error) return <Loading />;
   return (
     <div className="ry-firewall">
@@ -39,7 +39,7 @@ export default function Firewall({ guest }: GuestTabProps) {
   );
 }
 
-/** Why rules may not do what they say. */
+/** Warns about conditions that keep the rules from working as written. */
 function Warnings({ status }: { status: ResultOf<typeof guestFirewall.status> }) {
   const t = useT();
   return (
@@ -72,7 +72,7 @@ function Warnings({ status }: { status: ResultOf<typeof guestFirewall.status> })
 }
 
 const hour = 3600;
-/** Lines that are shown of it, the newest. */
+/** Maximum number of log lines to show. The most recent lines are kept. */
 const shownLines = 200;
 
 export function PacketLog({ target }: { target: Target }) {

@@ -23,7 +23,7 @@ interface OptionRow {
   readonly key: Key;
   readonly label: PlainKey;
   readonly kind: 'switch' | 'policy' | 'log' | 'number';
-  /** What holds without it; empty: what the kernel has. */
+  /** Default value. An empty string means that the kernel's setting applies. */
   readonly preset: string;
 }
 
@@ -42,7 +42,7 @@ const guestRows: readonly OptionRow[] = [
 
 const common = guestRows.filter(({ key }) => /^(policy_in|policy_out|log_level_in|log_level_out)$/.test(key));
 
-/** Switches and policies of each level; the policies of nodes are those of the datacenter. */
+/** Option rows for each level. Nodes have no policy options, because they use the datacenter's policies. */
 const rowsOf: Readonly<Record<Target['level'], readonly OptionRow[]>> = {
   guest: guestRows,
   group: [],
@@ -135,7 +135,7 @@ function OptionDialog(props: { target: Target; row: OptionRow; options: Options;
   const stored = optionValue(options, row);
   const [value, setValue] = useState(stored === undefined ? '' : String(stored));
   const save = () => {
-    // The datacenter's switch is a number.
+    // The datacenter's `enable` option is a number rather than a boolean.
     const on = target.level === 'datacenter' ? Number(value) : value === '1';
     const given = row.kind === 'switch' ? on : row.kind === 'number' ? Number(value) : value;
     const change = value === '' ? { delete: row.key } : { [row.key]: given };

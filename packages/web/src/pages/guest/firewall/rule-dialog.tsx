@@ -13,9 +13,9 @@ import { changed, type Rule, type Target } from './firewall-calls.ts';
 
 interface Props {
   readonly target: Target;
-  /** True: it inserts a security group. */
+  /** True if the rule inserts a security group. */
   readonly group: boolean;
-  /** Undefined for a new one. */
+  /** The rule being edited, or undefined when adding a rule. */
   readonly rule?: Rule;
   readonly onClose: () => void;
 }
@@ -34,7 +34,7 @@ const texts = [
 ] as const;
 type TextKey = (typeof texts)[number];
 
-/** What is typed; an empty text is no field. */
+/** Form state. An empty string means that the field is not set. */
 type Draft = Record<TextKey, string> & { type: Rule['type']; action: string; enable: boolean };
 
 function draftOf({ rule, group }: Props): Draft {
@@ -139,7 +139,7 @@ function NetDeviceField(field: {
   );
 }
 
-/** Which packets the rule is about. */
+/** Fields that define which packets the rule matches. */
 function Packets(props: {
   draft: Draft;
   text: (key: TextKey) => { id: string; value: string; onChange: (value: string) => void };
@@ -182,7 +182,10 @@ function Packets(props: {
   );
 }
 
-/** Fields that the form does not show with these values are left out: ports of a service, ports of ICMP. */
+/**
+ * Returns the non-empty fields, except those that the form currently hides, such as the ports when a macro or
+ * ICMP is selected.
+ */
 function given(draft: Draft): Partial<Record<TextKey, string>> {
   const isIcmp = /^(icmp|icmpv6|ipv6-icmp)$/i.test(draft.proto);
   const hidden: readonly TextKey[] =

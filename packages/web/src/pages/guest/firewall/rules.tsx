@@ -134,7 +134,7 @@ function columns(t: Translate, target: Target): Column<Rule>[] {
       render: (rule) => (
         <>
           <Verdict rule={rule} />
-          {/* On a phone in place of the columns. */}
+          {/* Replaces the hidden columns on narrow screens. */}
           <div className="ry-rule-details">
             {[directions[rule.type], serviceText(rule), rule.source, rule.dest && `→ ${rule.dest}`]
               .filter(Boolean)
@@ -176,7 +176,7 @@ function columns(t: Translate, target: Target): Column<Rule>[] {
   ];
 }
 
-/** What can be done with a rule: `count` is the number of all. */
+/** Returns the actions menu for the rules. `count` is the total number of rules. */
 function ruleMenu(
   t: Translate,
   target: Target,
@@ -212,7 +212,7 @@ function Verdict({ rule }: { rule: Rule }) {
   return <Badge tone={rule.errors ? 'warn' : rule.action === 'ACCEPT' ? 'good' : 'bad'}>{rule.action}</Badge>;
 }
 
-/** `Web`, `tcp 80,443`, `icmp echo-request`. */
+/** Describes the service that a rule matches, such as `Web`, `tcp 80,443` or `icmp echo-request`. */
 function serviceText(rule: Rule): string {
   if (rule.macro) return rule.macro;
   const ports = rule.dport ?? rule['icmp-type'] ?? (rule.sport ? `${rule.sport} →` : '');

@@ -1,4 +1,7 @@
-/** Taking, describing, going back to and removing a snapshot. Loaded when the first of them opens. */
+/**
+ * Dialogs for taking, editing, rolling back to and deleting a snapshot. The module is lazy-loaded when the
+ * first dialog opens.
+ */
 
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
@@ -145,7 +148,7 @@ function EditDialog({ guest, snapshot, onClose }: OneProps) {
   );
 }
 
-/** Says what is lost and how the guest stands afterwards. */
+/** Confirms a rollback. Explains what will be lost and which state the guest will be in afterward. */
 function RollbackDialog({ guest, state, snapshot, onClose }: OneProps) {
   const t = useT();
   const format = useFormat();

@@ -1,25 +1,35 @@
-/** Snapshots as the rows of a graph, oldest first, with the present state at the end of its line. Pure. */
+/**
+ * Pure functions that lay out snapshots as the rows of a graph, oldest first, with the current state at the
+ * end of its branch.
+ */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { qemuSnapshots } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 
 export type Snapshot = ResultOf<typeof qemuSnapshots>[number];
 
-/** Name of the row that stands for the present state. */
+/** Name of the pseudo-snapshot that represents the current state. */
 export const currentName = 'current';
 
 export interface SnapshotRow {
   readonly snapshot: Snapshot;
   readonly isCurrent: boolean;
-  /** 0 for the line that leads to the present state; side lines stand further right. All lanes left of it go on below. */
+  /**
+   * Column in the graph. Lane 0 leads to the current state, and side branches are further right. All lanes to
+   * the left of this one continue below the row.
+   */
   readonly lane: number;
-  /** How it hangs on the row it came from: in the same lane, as a branch of the lane to its left, or not at all. */
+  /**
+   * How the row connects to its parent: in the same lane, as a branch off the lane to its left, or not at
+   * all.
+   */
   readonly link: 'none' | 'straight' | 'branch';
   readonly hasChildren: boolean;
 }
 
 /**
- * Depth first; of several children the one that leads to the present state (or the newest) comes last and stays in the
- * lane. Rows of a loop, which only a hand can write, come as roots.
+ * Lays out the snapshots depth-first. Among siblings, the one that leads to the current state (or else the
+ * newest) comes last and stays in the parent's lane. Snapshots in a parent cycle, which only manual edits can
+ * create, are treated as roots.
  */
 export function snapshotRows(list: readonly Snapshot[]): SnapshotRow[] {
   const byName = new Map(list.map((one) => [one.name, one]));
@@ -59,7 +69,7 @@ function childrenOf(
   return children;
 }
 
-/** Names from the present state up to its root. */
+/** Returns the names of the current state and all its ancestors. */
 function wayToCurrent(byName: ReadonlyMap<string, Snapshot>): Set<string> {
   const way = new Set<string>();
   let at: string | undefined = currentName;
@@ -77,14 +87,17 @@ function byTime(a: Snapshot, b: Snapshot): number {
 
 export type NameProblem = 'missing' | 'form' | 'taken';
 
-/** What is wrong with the name of a new snapshot. The API takes a letter first, then letters, digits, `_` and `-`; 2 to 40. */
+/**
+ * Validates the name of a new snapshot. The API requires 2 to 40 characters: a letter, followed by letters,
+ * digits, `_` or `-`.
+ */
 export function nameProblem(name: string, list: readonly Snapshot[]): NameProblem | undefined {
   if (name === '') return 'missing';
   if (!/^[A-Za-z][A-Za-z0-9_-]{1,39}$/.test(name)) return 'form';
   return name === currentName || list.some((one) => one.name === name) ? 'taken' : undefined;
 }
 
-/** A name for a snapshot that is taken now: `s-20261121-1240`. */
+/** Returns a default snapshot name for the given time, such as `s-20261121-1240`. */
 export function proposedName(now: Date): string {
   const two = (value: number) => String(value).padStart(2, '0');
   const day = `${now.getFullYear()}${two(now.getMonth() + 1)}${two(now.getDate())}`;

@@ -29,7 +29,7 @@ const taskTypes = new Set([
   ...['vzsnapshot', 'vzdelsnapshot', 'vzrollback'],
 ]);
 
-/** The snapshots of a guest as a graph in time, with the present state where it belongs. */
+/** Tab that shows the snapshots of a guest and its current state as a chronological graph. */
 export default function Snapshots(props: GuestTabProps) {
   const { node, vmid } = props.guest;
   const answer: Answer<readonly Snapshot[]> = useCall(copyCalls(props.guest).snapshots, { node, vmid });
@@ -51,7 +51,7 @@ function SnapshotTable({ guest, state, list }: GuestTabProps & { list: readonly 
     return why ? reasonText(why.key, state.lock, t) : undefined;
   };
   const none = rows.every((row) => row.isCurrent);
-  // Where a storage cannot, there is no offer: a sentence says which volume is why.
+  // If a storage does not support snapshots, hide the button and explain which volume is the cause.
   const hindrance = useHindrance(guest, 'snapshot');
   const take = hindrance ? null : (
     <Button
@@ -203,12 +203,12 @@ function Name({ row, guest }: { row: SnapshotRow; guest: GuestTabProps['guest'] 
   );
 }
 
-/** Dot and lines of a row; what hangs on what is told to screen readers in words. */
+/** Draws the dot and lines of a row. Screen readers get the parent snapshot as text instead. */
 function Graph({ row }: { row: SnapshotRow }) {
   return (
     <span className="ry-graph" aria-hidden>
       {Array.from({ length: row.lane }, (_, lane) => (
-        // biome-ignore lint/suspicious/noArrayIndexKey: lanes have nothing but their number
+        // biome-ignore lint/suspicious/noArrayIndexKey: a lane is identified only by its index
         <i key={lane} className="ry-graph-line" style={{ ['--ry-at' as string]: lane }} />
       ))}
       {row.link === 'straight' ? <i className="ry-graph-line ry-graph-above" /> : null}

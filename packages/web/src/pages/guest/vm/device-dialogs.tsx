@@ -1,4 +1,4 @@
-/** Which form a device has. Loaded when the first dialog opens. */
+/** Selects the dialog for a VM device. The module is lazy-loaded when the first dialog opens. */
 
 import type { DialogTarget } from '../config/apply-change.ts';
 import type { DeviceGroup } from '../config/config-model.ts';
@@ -25,14 +25,14 @@ import type { HardwareRow } from './hardware-model.ts';
 
 export interface DeviceDialogProps {
   readonly group: DeviceGroup;
-  /** The device that is edited; undefined while adding one. */
+  /** The device being edited, or undefined when adding a device. */
   readonly row: HardwareRow | undefined;
   readonly target: DialogTarget;
   readonly entries: Entries;
   readonly onClose: () => void;
 }
 
-/** Dialogs about a disk as a whole, or about taking a device away. */
+/** Props of the dialogs that resize, move or reassign a disk, or remove a device. */
 export interface DiskDialogProps {
   readonly row: HardwareRow;
   readonly target: DialogTarget;
@@ -43,7 +43,7 @@ export type OpenDialog =
   | { readonly mode: 'add'; readonly group: DeviceGroup }
   | { readonly mode: 'edit' | 'remove' | 'resize' | 'move' | 'reassign'; readonly row: HardwareRow };
 
-/** What the forms of a table of devices are given. */
+/** Props that a device table passes to its dialogs. */
 export interface DeviceDialogsProps {
   readonly open: OpenDialog;
   readonly target: DialogTarget;

@@ -1,6 +1,6 @@
 /**
- * The rows of the tables of devices: each device with what it is now and what it becomes, and what can be done with it.
- * Pure, over the entries of `pending`.
+ * Pure functions that build the rows of the device tables from the `pending` API response, and determine
+ * which actions each device supports.
  */
 import {
   bootable,
@@ -15,26 +15,31 @@ import {
 } from '../config/config-model.ts';
 
 export interface HardwareRow {
-  /** Key of the device, or the group for rows of several keys. */
+  /** Config key of the device, or the group name if the row combines several keys. */
   readonly id: string;
   readonly group: DeviceGroup;
-  /** Configuration keys that the row stands for. */
+  /** Config keys that the row represents. */
   readonly keys: readonly string[];
-  /** Values now, by key; empty for a device that is only pending. */
+  /** Current values by key. Empty if the device is pending addition. */
   readonly now: Readonly<Record<string, string>>;
-  /** Values after the next start; empty for a device that goes. */
+  /** Values after the next start. Empty if the device is pending removal. */
   readonly next: Readonly<Record<string, string>>;
   readonly pending: boolean;
-  /** Why the running guest does not have it yet, in the node's words; one for each key that has one. */
+  /**
+   * The node's reasons why the pending changes could not be applied to the running guest, without duplicates.
+   */
   readonly reasons: readonly string[];
 }
 
-/** Which keys of the configuration a table shows, and how. */
+/** Defines which config keys a table shows, and how they are grouped and ordered. */
 export interface DeviceLayout {
-  /** Rows that stand always, with their defaults: their keys; those besides the first are options of it. */
+  /**
+   * Config keys of the rows that are always shown, with default values if unset. The keys after the first are
+   * options of the device.
+   */
   readonly combined: Readonly<Partial<Record<DeviceGroup, readonly string[]>>>;
   readonly order: readonly DeviceGroup[];
-  /** The kind of device that a key is; undefined when the table does not show it. */
+  /** Returns the device group of a key, or undefined if the table does not show the key. */
   readonly groupOf: (key: string, value: string) => DeviceGroup | undefined;
 }
 
@@ -125,7 +130,7 @@ const builtIn: ReadonlySet<DeviceGroup> = new Set([
   'rootfs',
 ]);
 
-/** Devices that can be taken away; what is built in can only be changed. */
+/** Returns true if the device can be removed. Built-in devices can only be edited. */
 export function isRemovable(row: HardwareRow): boolean {
   return !builtIn.has(row.group);
 }
@@ -139,28 +144,31 @@ const withVolume: ReadonlySet<DeviceGroup> = new Set([
   'mountpoint',
 ]);
 
-/** Disks and what else has a volume of the guest: it can move to another storage. */
+/** Returns true if the device is backed by a guest-owned volume, which can be moved to another storage. */
 export function hasVolume(row: HardwareRow): boolean {
   return withVolume.has(row.group) && volumeOf(row) !== undefined;
 }
 
-/** The volume of a row; undefined for what is none of the guest's own. */
+/** Returns the volume of a row, or undefined if the device is not backed by a guest-owned volume. */
 export function volumeOf(row: HardwareRow): ReturnType<typeof readVolume> {
   return readVolume(row.now[row.id] ?? row.next[row.id] ?? '');
 }
 
-/** Volumes that a person makes larger: not those of a fixed size. */
+/** Returns true if the row's volume can be enlarged. Fixed-size volumes, such as EFI disks, cannot. */
 export function canGrow(row: HardwareRow): boolean {
   return ['disk', 'rootfs', 'mountpoint'].includes(row.group) && hasVolume(row);
 }
 
-/** A drive with a medium that can be taken out. */
+/** Returns true if the row is a CD-ROM drive with a medium that can be ejected. */
 export function hasMedium(row: HardwareRow): boolean {
   const text = row.next[row.id];
   return row.group === 'cdrom' && text !== undefined && readDrive(row.id, text)?.file !== 'none';
 }
 
-/** The sizes and names a person looks for, out of a property string; the rest stays as written. */
+/**
+ * Display form of a property string: the name that identifies the device, plus the remaining options as
+ * `name=value`.
+ */
 export interface DeviceText {
   readonly main: string;
   readonly details: readonly string[];
@@ -173,7 +181,7 @@ export function driveText(key: string, text: string): DeviceText {
   const details = Object.entries(drive)
     .filter(([name, value]) => !skipped.has(name) && value !== undefined)
     .map(([name, value]) => `${name}=${value === true ? 'on' : value === false ? 'off' : String(value)}`)
-    // The size is what one looks for first.
+    // Show the size first, because it is the detail that users look for most.
     .sort((a, b) => Number(b.startsWith('size=')) - Number(a.startsWith('size=')));
   return { main: drive.file, details };
 }
@@ -188,7 +196,10 @@ export function netText(text: string): DeviceText & { readonly bridge: string } 
   return { main: macaddr ? `${model} ${macaddr}` : model, details, bridge };
 }
 
-/** The boot order with every bootable device: those in the order first, then the others, switched off. */
+/**
+ * Returns all bootable devices. Those in the boot order come first, followed by the others marked as
+ * disabled.
+ */
 export function bootList(
   order: readonly string[] | undefined,
   keys: Iterable<string>,

@@ -28,7 +28,7 @@ const addable: readonly Addable[] = [
   { group: 'numanode' },
 ];
 
-/** The devices of a virtual machine. */
+/** Tab that lists the devices of a VM. */
 export default function Hardware(props: GuestTabProps) {
   const t = useT();
   const answer = useEntries(props.guest);

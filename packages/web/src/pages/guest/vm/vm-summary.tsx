@@ -48,7 +48,9 @@ export default function MachineSummary({ guest, state }: GuestTabProps) {
   );
 }
 
-/** What the guest agent says about addresses; nothing when there is no agent or it does not answer. */
+/**
+ * Shows the addresses reported by the guest agent, or a hint if the agent is disabled or does not respond.
+ */
 function Addresses({ guest, asked }: { guest: GuestTabProps['guest']; asked: boolean }) {
   const t = useT();
   const { node, vmid } = guest;
@@ -60,7 +62,7 @@ function Addresses({ guest, asked }: { guest: GuestTabProps['guest']; asked: boo
   return <AddressList rows={addresses} />;
 }
 
-/** The state in words; QEMU's own word beside it where it says more. */
+/** Shows the state badge, followed by QEMU's run state if that is more specific. */
 function Status({ guest, qmpstatus }: { guest: GuestTabProps['guest']; qmpstatus: string | undefined }) {
   const plain = ['running', 'stopped', 'paused'].includes(qmpstatus ?? 'running');
   return (

@@ -1,4 +1,7 @@
-/** Wiping a disk, and making storages of empty ones. A disk is confirmed by its serial number, or by its name without one. */
+/**
+ * Dialogs for wiping a disk and for creating a storage on empty disks. The user confirms by typing the disk's
+ * serial number, or its device path if it has none.
+ */
 
 import {
   disksDirectoryCreate,
@@ -36,7 +39,7 @@ interface Props {
   readonly onClose: () => void;
 }
 
-/** Empties a disk, or gives it a new partition table. */
+/** Confirms wiping a disk or initializing it with a new partition table. */
 export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what: 'wipe' | 'gpt' }) {
   const t = useT();
   const [typed, setTyped] = useState('');

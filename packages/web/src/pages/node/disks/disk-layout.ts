@@ -1,7 +1,7 @@
-/** What can be made of empty disks, and how much of them can then be used. */
+/** Computes the possible storage layouts for empty disks and their usable capacity. */
 export type RaidLevel = 'single' | 'mirror' | 'raid10' | 'raidz' | 'raidz2' | 'raidz3';
 
-/** Possible levels, the usual one first. */
+/** Returns the RAID levels that are possible with this many disks, with the most common choice first. */
 export function levelsFor(disks: number): RaidLevel[] {
   if (disks < 2) return ['single'];
   const levels: RaidLevel[] = disks >= 4 && disks % 2 === 0 ? ['raid10', 'mirror'] : ['mirror'];
@@ -11,7 +11,7 @@ export function levelsFor(disks: number): RaidLevel[] {
   return levels;
 }
 
-/** How many disks can fail without loss of data, at the least. */
+/** Returns the number of disk failures that the level is guaranteed to survive without data loss. */
 export function spareDisks(level: RaidLevel, disks: number): number {
   return { single: 0, mirror: disks - 1, raid10: 1, raidz: 1, raidz2: 2, raidz3: 3 }[level];
 }
@@ -21,15 +21,15 @@ export type StorageKind = (typeof storageKinds)[number];
 
 const gib = 1024 ** 3;
 
-/** Bytes that guests can use, about: what the tools keep for themselves by default is left out. */
+/** Estimates the bytes available to guests, after subtracting the default overhead of the storage kind. */
 export function usableSpace(kind: StorageKind, level: RaidLevel, sizes: readonly number[]): number {
   const size = usableSize(kind === 'zfs' ? level : 'single', sizes);
   switch (kind) {
     case 'lvmthin':
-      // Metadata, and as much again for its repair.
+      // Subtract the metadata volume and an equally large spare for metadata repair.
       return size - 2 * Math.min(size / 100, 16 * gib);
     case 'directory':
-      // Inodes, and 5 % for root.
+      // Subtract the inode tables and the 5% reserved for root.
       return size * 0.93;
     case 'zfs':
       return size - Math.min(size / 32, 128 * gib);
@@ -38,7 +38,10 @@ export function usableSpace(kind: StorageKind, level: RaidLevel, sizes: readonly
   }
 }
 
-/** Bytes: every disk of a group counts like its smallest one. */
+/**
+ * Returns the usable size of a RAID layout in bytes. Each disk in a group contributes only as much as the
+ * group's smallest disk.
+ */
 export function usableSize(level: RaidLevel, sizes: readonly number[]): number {
   const smallest = Math.min(...sizes);
   if (level === 'single' || level === 'mirror') return smallest;

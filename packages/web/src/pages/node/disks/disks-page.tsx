@@ -4,7 +4,7 @@ import type { NodeTabProps } from '../node-page.tsx';
 import NodeDisks from './disks.tsx';
 import { Pools } from './pools.tsx';
 
-/** The disks of a node, and what was made of them. */
+/** Tab for the disks of a node and the pools created on them. */
 export default function DisksPage({ node }: NodeTabProps) {
   const t = useT();
   return (

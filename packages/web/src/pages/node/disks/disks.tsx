@@ -19,7 +19,7 @@ import { SmartDialog } from './smart-dialog.tsx';
 
 export type Disk = ResultOf<typeof disksList>[number];
 
-/** Tasks after which the disks look different. */
+/** Types of tasks that modify disks. The list is refetched when such a task ends. */
 const changing = /^(disk|wipe|dir(create|remove)|lvm|zfs)/;
 
 interface Open {
@@ -154,7 +154,7 @@ const uses: Readonly<Record<string, PlainKey>> = {
   partitions: 'disks.partitioned',
 };
 
-/** What uses a disk: `Mounted: /srv`, `LVM: volume group pve`. */
+/** Describes what uses a disk, such as `Mounted: /srv` or `LVM: volume group pve`. */
 function usageText(t: Translate, { used = '', usage }: Disk): string {
   const known = uses[used];
   const by = usage
@@ -168,7 +168,10 @@ function Health({ disk: { health } }: { disk: Disk }) {
   return <Badge tone={health === 'FAILED' ? 'bad' : 'good'}>{health}</Badge>;
 }
 
-/** What something uses cannot be touched; what was left behind has to be wiped first. */
+/**
+ * Returns the menu entries that modify a disk. A disk in use cannot be modified, and a disk with leftover
+ * data must be wiped first.
+ */
 function entriesOf(t: Translate, disk: Disk, onOpen: (open: Open) => void): MenuEntry[] {
   const usage = disk.used === undefined ? undefined : usageText(t, disk);
   const busy = disk.usage === undefined || usage === undefined ? undefined : t('disks.inUse', { usage });

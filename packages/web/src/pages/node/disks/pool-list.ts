@@ -1,4 +1,4 @@
-/** What was made of the disks of a node, in one list: ZFS pools, thin pools, volume groups, directories. */
+/** Merges the ZFS pools, thin pools, volume groups and directories on a node's disks into a single list. */
 import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
@@ -21,17 +21,20 @@ export interface DiskPool {
   readonly name: string;
   /** The volume group of a thin pool. */
   readonly group?: string;
-  /** Bytes; not known of directories. */
+  /** Size in bytes. Not available for directories. */
   readonly size?: number;
   readonly used?: number;
   readonly health?: string;
-  /** Disks, or where it is mounted. */
+  /** The underlying disks, or the mount point of a directory. */
   readonly place: string;
-  /** Volumes in a volume group: it cannot be removed with them. */
+  /** Number of volumes in a volume group. The group can only be removed when it is empty. */
   readonly volumes?: number;
 }
 
-/** ZFS's own words: what works, works with less redundancy than it should, and does not. */
+/**
+ * Maps a ZFS health state to a badge color. `DEGRADED` pools still work with reduced redundancy, and all
+ * other states except `ONLINE` are failures.
+ */
 export const healthTone = (health: string): Tone =>
   health === 'ONLINE' ? 'good' : health === 'DEGRADED' ? 'warn' : 'bad';
 
@@ -88,7 +91,8 @@ export function usePools(node: string) {
   const lvm = useCall(disksLvmList, { node });
   const directories = useCall(disksDirectoryList, { node });
   const all = [zfs, thin, lvm, directories];
-  // A node without the programs of LVM or ZFS has nothing of theirs.
+  // Ignore `state` errors. They mean that the LVM or ZFS tools are not installed, so the node has no pools of
+  // that kind.
   const failed = all.find(({ error }) => error && !(error instanceof ApiError && error.code === 'state'));
   return {
     pools: poolsOf({

@@ -8,7 +8,7 @@ import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { healthTone } from './pool-list.ts';
 
-/** A line of `zpool status`. */
+/** A device line in the output of `zpool status`. */
 interface Device {
   readonly name: string;
   readonly state?: string;
@@ -29,7 +29,7 @@ const rowsOf = (devices: readonly Device[], above = '', depth = 0): Row[] =>
     return [{ ...device, key, depth }, ...rowsOf(device.children ?? [], key, depth + 1)];
   });
 
-/** The state of a ZFS pool and each of its disks, with the errors that ZFS has counted. */
+/** Shows the state and error counters of a ZFS pool and each of its disks. */
 export function PoolStatusDialog(props: { node: string; name: string; onClose: () => void }) {
   const t = useT();
   const { node, name, onClose } = props;

@@ -24,7 +24,7 @@ interface Open {
   readonly pool: DiskPool;
 }
 
-/** Pools, volume groups and directories on the disks of a node. */
+/** Table of the pools, volume groups and directories on the disks of a node. */
 export function Pools({ node }: NodeTabProps) {
   const t = useT();
   const format = useFormat();

@@ -8,7 +8,7 @@ import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import type { Disk } from './disks.tsx';
 
-/** What a disk says about itself: a table for ATA, lines of names and values for NVMe. */
+/** Shows the SMART data of a disk, as an attribute table for ATA and as plain text for NVMe. */
 export function SmartDialog({ node, disk, onClose }: { node: string; disk: Disk; onClose: () => void }) {
   const t = useT();
   const answer = useCall(disksSmart, { node, disk: disk.devpath });

@@ -1,4 +1,7 @@
-/** Reading and changing the network of a node: after each change all that is shown of it is asked again. */
+/**
+ * Helpers for reading and changing the network config of a node. All network queries are refetched after each
+ * change.
+ */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeNetworkChange } from '@ryokan/api/methods/network/node-network-trial.ts';
@@ -16,11 +19,11 @@ export async function changed<T>(call: Promise<T>): Promise<T> {
   return result;
 }
 
-/** Names in an option that lists interfaces. */
+/** Splits the value of an option that lists interface names. */
 export const namesIn = (list: string | undefined): string[] =>
   (list ?? '').split(/[\s,;]+/).filter((name) => name !== '' && name !== 'none');
 
-/** What an interface is built on. */
+/** Returns the names of an interface's lower devices: its bridge ports, bond members or VLAN parent. */
 export const lowerOf = (one: Interface): string[] => [
   ...namesIn(one.bridge_ports),
   ...namesIn(one.slaves),
@@ -29,6 +32,6 @@ export const lowerOf = (one: Interface): string[] => [
   ...namesIn(one['vlan-raw-device']),
 ];
 
-/** `1 Gbit/s`, `2.5 Gbit/s`, `100 Mbit/s`. */
+/** Formats a link speed given in Mbit/s, as in `100 Mbit/s` or `2.5 Gbit/s`. */
 export const speedText = (speed: number | undefined): string =>
   speed === undefined ? '' : speed >= 1000 ? `${speed / 1000} Gbit/s` : `${speed} Mbit/s`;

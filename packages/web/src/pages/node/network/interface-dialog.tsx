@@ -37,7 +37,7 @@ const bondModes = [
   'broadcast',
 ];
 
-/** The next free name of a kind: vmbr0, vmbr1, … */
+/** Returns the first unused name for an interface type, such as `vmbr0` or `vmbr1`. */
 function freeName(type: InterfaceKind, interfaces: readonly Interface[]): string {
   const stem = type === 'bond' ? 'bond' : type === 'vlan' ? 'vlan' : 'vmbr';
   let number = type === 'vlan' ? 1 : 0;
@@ -45,11 +45,14 @@ function freeName(type: InterfaceKind, interfaces: readonly Interface[]): string
   return `${stem}${number}`;
 }
 
-/** An interface's settings in the pending configuration; nothing changes on the node before Apply. */
+/**
+ * Dialog for adding or editing an interface in the pending config. Nothing changes on the node until the user
+ * clicks Apply.
+ */
 export function InterfaceDialog(props: {
   node: string;
   type: InterfaceKind;
-  /** Undefined for a new one. */
+  /** The interface being edited, or undefined when adding an interface. */
   one?: Interface;
   interfaces: readonly Interface[];
   onClose: () => void;

@@ -13,7 +13,7 @@ const types: Readonly<Record<string, PlainKey>> = {
   unknown: 'state.unknown',
 };
 
-/** What an interface is, in the user's language. */
+/** Returns a function that translates an interface type for display. */
 export function useInterfaceType(): (type: string) => string {
   const t = useT();
   return (type) => {

@@ -13,7 +13,7 @@ import { useT } from '../../../i18n/index.ts';
 
 type Nat = ResultOf<typeof nodeNatBridgeLeases>;
 
-/** The NAT bridge with its leases, or the offer to make one. */
+/** Shows the NAT bridge and its DHCP leases, or offers to create the bridge. */
 export function NatPanel({ node, nat }: { node: string; nat: Nat }) {
   const t = useT();
   const [open, setOpen] = useState<'create' | 'remove'>();

@@ -38,7 +38,7 @@ type Open =
   | { readonly kind: 'edit' | 'remove'; readonly one: Interface }
   | { readonly kind: 'start' };
 
-/** Interfaces of the node, their pending changes, and the NAT bridge. */
+/** Network tab of a node, with its interfaces, pending changes and NAT bridge. */
 export default function NodeNetwork({ node }: NodeTabProps) {
   const t = useT();
   const typeText = useInterfaceType();
@@ -67,7 +67,7 @@ export default function NodeNetwork({ node }: NodeTabProps) {
         <ErrorNotice error={error} onRetry={refetch} />
       </div>
     );
-  // What is pending stands above everything else, which it would push down.
+  // Wait for the pending changes, because their panel is at the top and would shift the content down.
   if (!data || isLoading) return <Loading />;
   const reason = textOfWire(change?.reason);
   const mayChange = may('nodes', 'Sys.Modify') && change !== undefined && reason === undefined;

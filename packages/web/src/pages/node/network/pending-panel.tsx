@@ -28,14 +28,14 @@ interface Props {
 const running = (trial: Trial | undefined): boolean =>
   trial !== undefined && !['kept', 'reverted', 'failed'].includes(trial.phase);
 
-/** A change that this page has applied. */
+/** A change that was applied from this page. */
 interface Applied {
   readonly upid: string;
-  /** Confirms it at another address. */
+  /** Code for confirming the change through a different address of the node. */
   readonly code: string;
 }
 
-/** The pending configuration: what differs, what is wrong with it, and the trial after Apply. */
+/** Shows the diff and problems of the pending network config, and the confirmation countdown after Apply. */
 export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
   const t = useT();
   const [applied, setApplied] = useState<Applied>();
@@ -121,10 +121,13 @@ function Problems({ problems }: Pick<PendingChange, 'problems'>) {
   ));
 }
 
-/** Longest time for one question (ms): a call that was cut off must not keep the next one waiting. */
+/** Timeout for one poll in ms, so that a request on a dropped connection does not delay the next poll. */
 const patience = 2500;
 
-/** Counts down, and asks the node over the new network whether it is there. `onEnd` must stay the same function. */
+/**
+ * Shows the countdown until the change is reverted, and polls the node to check that it is reachable with the
+ * new config. `onEnd` must be a stable reference.
+ */
 function TrialPanel(props: {
   node: string;
   applied: Applied | undefined;
@@ -142,8 +145,9 @@ function TrialPanel(props: {
     const ask = async () => {
       const signal = AbortSignal.timeout(patience);
       try {
-        // The page may be cut off from the beginning to the end of the trial, and before it the state is that of an earlier one:
-        // only the task knows whether this one is over.
+        // Check the task too, because only the task shows reliably that this trial is over. The page may be
+        // disconnected for the whole trial, and until the trial starts the node still reports the previous
+        // one.
         const task = upid === undefined ? undefined : await api.call(taskStatus, { node, upid }, { signal });
         const { trial } = await api.call(nodeNetworkChange, { node }, { signal });
         if (stopped) return;

@@ -7,7 +7,10 @@ import { type Interface, lowerOf, speedText } from './calls.ts';
 import { useInterfaceType } from './interface-type.ts';
 import './network.css';
 
-/** Ports on the left, what is built on them to the right, joined by lines; on a phone one below the other, with names for lines. */
+/**
+ * Diagram of the interfaces, with physical ports on the left and lines to the interfaces built on them. On
+ * narrow screens, the boxes are stacked and list their lower devices by name instead.
+ */
 export function Picture({ interfaces }: { interfaces: readonly Interface[] }) {
   const { rows } = useResources();
   const frame = useRef<HTMLDivElement>(null);
@@ -76,7 +79,7 @@ function Box({ one, rows }: { one: Interface; rows: readonly Resource[] }) {
   );
 }
 
-/** A bridge of a hundred guests does not name them all. */
+/** Maximum number of guests to list by name on a bridge. */
 const namedGuests = 5;
 
 function Guests({ vmids, rows }: { vmids: readonly number[]; rows: readonly Resource[] }) {
@@ -100,7 +103,10 @@ function Guests({ vmids, rows }: { vmids: readonly number[]; rows: readonly Reso
   );
 }
 
-/** The lines as one path, from the right side of each part to the left side of what is built on it. */
+/**
+ * Returns a single SVG path with a line from the right edge of each lower device to the left edge of the
+ * interface built on it.
+ */
 function linesIn(frame: HTMLElement, interfaces: readonly Interface[]): string {
   const boxes = new Map(
     [...frame.querySelectorAll<HTMLElement>('[data-iface]')].map((box) => [box.dataset.iface, box]),
@@ -117,7 +123,10 @@ function linesIn(frame: HTMLElement, interfaces: readonly Interface[]): string {
     .join('');
 }
 
-/** An interface stands above all that it is built on, beside its neighbours in the order of their parts. */
+/**
+ * Groups the interfaces into levels, so that each one is on a higher level than all its lower devices. Within
+ * a level, interfaces are sorted by the position of their lower devices.
+ */
 function levelsOf(interfaces: readonly Interface[]): Interface[][] {
   const byName = new Map(interfaces.map((one) => [one.iface, one]));
   const heightOf = (one: Interface, path: readonly string[] = []): number => {

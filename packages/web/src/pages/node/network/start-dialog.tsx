@@ -7,7 +7,10 @@ import { useT } from '../../../i18n/index.ts';
 import { type Interface, namesIn, refresh } from './calls.ts';
 import { type InterfaceSetting, type Layout, settingsOf } from './start-plan.ts';
 
-/** Patterns that most nodes follow: one port with a bridge, or management, guests and storage apart by VLAN. */
+/**
+ * Dialog for setting up a common network layout: either one port with a bridge, or separate VLANs for
+ * management, guests and storage.
+ */
 export function StartDialog(props: { node: string; interfaces: readonly Interface[]; onClose: () => void }) {
   const t = useT();
   const { node, interfaces } = props;
@@ -23,7 +26,10 @@ export function StartDialog(props: { node: string; interfaces: readonly Interfac
   const [management, setManagement] = useState('10');
   const [storage, setStorage] = useState('30');
   const [storageCidr, setStorageCidr] = useState('');
-  /** Adds the interface, or changes the one of that name. The address goes where none is given. */
+  /**
+   * Creates the interface, or updates it if the name exists. An existing address or gateway is removed unless
+   * the setting includes one.
+   */
   const put = async ({ iface, type, fields }: InterfaceSetting) => {
     const present = interfaces.find((one) => one.iface === iface);
     if (!present) return api.call(nodeNetworkCreate, { node, iface, type, ...fields });
@@ -36,7 +42,7 @@ export function StartDialog(props: { node: string; interfaces: readonly Interfac
     for (const setting of settingsOf(layout, interfaces)) await put(setting);
     await refresh();
   };
-  /** Made by something else than the configuration, such as the NAT bridge. */
+  /** True if `vmbr0` exists but is not defined in the network config, as with the NAT bridge. */
   const isForeign = bridge !== undefined && bridge.families === undefined;
   return (
     <FormDialog

@@ -1,17 +1,20 @@
-/** The usual layouts of a node's network, as settings of its interfaces. Pure. */
+/** Pure functions that turn a common network layout into interface settings. */
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { nodeNetwork, nodeNetworkCreate } from '@ryokan/api/methods/network/node-network.ts';
 
 type Interface = ResultOf<typeof nodeNetwork>[number];
 
 export interface Layout {
-  /** `single`: one port and a bridge. `vlans`: management, guests and storage separated by VLAN. */
+  /** `single` is one port with a bridge. `vlans` puts management, guests and storage on separate VLANs. */
   readonly pattern: 'single' | 'vlans';
   readonly port: string;
   /** Address and gateway of the node. */
   readonly cidr: string;
   readonly gateway: string;
-  /** VLAN IDs, and the address in the VLAN for storage; empty: no such interface. */
+  /**
+   * VLAN IDs for management and storage, and the node's address in the storage VLAN. If that address is
+   * empty, no storage interface is created.
+   */
   readonly management: string;
   readonly storage: string;
   readonly storageCidr: string;
@@ -23,7 +26,7 @@ export interface InterfaceSetting {
   readonly fields: Omit<ParamsOf<typeof nodeNetworkCreate>, 'node' | 'iface' | 'type'>;
 }
 
-/** In the order in which they have to be made. */
+/** Returns the interface settings for a layout, in the order in which they must be applied. */
 export function settingsOf(layout: Layout, interfaces: readonly Interface[]): InterfaceSetting[] {
   const { pattern, port, cidr, gateway, management, storage, storageCidr } = layout;
   const separate = pattern === 'vlans';
@@ -31,7 +34,7 @@ export function settingsOf(layout: Layout, interfaces: readonly Interface[]): In
   const own = { cidr, ...(gateway ? { gateway } : {}), autostart: true };
   const bridge = { bridge_ports: port, bridge_vlan_aware: separate, autostart: true };
   return [
-    // The address moves from the port to the bridge, or to the VLAN for management.
+    // The address moves from the port to the bridge or to the management VLAN.
     ...(uplink?.cidr
       ? [
           {

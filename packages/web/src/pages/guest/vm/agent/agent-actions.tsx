@@ -12,7 +12,7 @@ import { freezeStateOf, offers, trimOf } from './agent-model.ts';
 
 const freezeStatus = agentQuestions['guest-fsfreeze-status'];
 
-/** Whether the file systems are frozen, freezing and thawing them, and freeing unused blocks. */
+/** Shows whether the guest's file systems are frozen, with buttons to freeze, thaw and trim them. */
 export function FileSystemActions(props: { node: string; vmid: number; info: unknown }) {
   const t = useT();
   const format = useFormat();

@@ -1,6 +1,6 @@
 /**
- * What the guest agent answers (QEMU guest agent protocol), as far as the page shows it. A guest answers what it likes:
- * everything is taken as unknown, and what does not fit is left out.
+ * Parses QEMU guest agent responses for display. The guest is untrusted, so every response is treated as
+ * `unknown` and malformed values are dropped.
  */
 
 type Row = Readonly<Record<string, unknown>>;
@@ -20,7 +20,7 @@ export interface AgentSystem {
   readonly machine: string | undefined;
 }
 
-/** `guest-get-osinfo`. */
+/** Parses the result of `guest-get-osinfo`. */
 export function systemOf(result: unknown): AgentSystem {
   const row = rowOf(result);
   return {
@@ -30,17 +30,17 @@ export function systemOf(result: unknown): AgentSystem {
   };
 }
 
-/** `guest-get-host-name`. */
+/** Parses the result of `guest-get-host-name`. */
 export function hostNameOf(result: unknown): string | undefined {
   return text(rowOf(result)['host-name']);
 }
 
-/** `guest-info`: version of the agent. */
+/** Returns the agent version from the result of `guest-info`. */
 export function agentVersionOf(result: unknown): string | undefined {
   return text(rowOf(result).version);
 }
 
-/** `guest-info`: whether the agent has a command and lets it be used. */
+/** Returns true if the result of `guest-info` lists the command as supported and enabled. */
 export function offers(result: unknown, command: string): boolean {
   return rowsOf(rowOf(result).supported_commands).some(
     (one) => one.name === command && one.enabled !== false,
@@ -51,12 +51,15 @@ export interface AgentFileSystem {
   readonly mountpoint: string;
   readonly type: string;
   readonly device: string;
-  /** Bytes; undefined when the agent does not say (before version 3.0, or a system without sizes). */
+  /**
+   * Used space in bytes. Undefined if the agent does not report it (agents before version 3.0, or file
+   * systems without a size).
+   */
   readonly used: number | undefined;
   readonly total: number | undefined;
 }
 
-/** `guest-get-fsinfo`, by mount point. */
+/** Parses the result of `guest-get-fsinfo` and sorts it by mount point. */
 export function fileSystemsOf(result: unknown): AgentFileSystem[] {
   return rowsOf(result)
     .flatMap((row) => {
@@ -79,11 +82,11 @@ export function fileSystemsOf(result: unknown): AgentFileSystem[] {
 export interface AgentUser {
   readonly user: string;
   readonly domain: string | undefined;
-  /** Seconds since the epoch. */
+  /** Login time in seconds since the epoch. */
   readonly since: number | undefined;
 }
 
-/** `guest-get-users`: who is logged in. */
+/** Returns the logged-in users from the result of `guest-get-users`. */
 export function usersOf(result: unknown): AgentUser[] {
   return rowsOf(result).flatMap((row) => {
     const user = text(row.user);
@@ -94,11 +97,11 @@ export function usersOf(result: unknown): AgentUser[] {
 export interface AgentInterface {
   readonly name: string;
   readonly mac: string | undefined;
-  /** With prefix length: `192.0.2.10/24`. */
+  /** IP addresses with prefix length, such as `192.0.2.10/24`. */
   readonly addresses: readonly string[];
 }
 
-/** `guest-network-get-interfaces`, without the loopback one. */
+/** Parses the result of `guest-network-get-interfaces`, skipping loopback interfaces. */
 export function interfacesOf(result: unknown): AgentInterface[] {
   return rowsOf(result).flatMap((row) => {
     const name = text(row.name);
@@ -117,7 +120,7 @@ export interface AgentAddress {
   readonly address: string;
 }
 
-/** Addresses that others can reach the guest by, IPv4 first. */
+/** Returns the addresses at which other hosts can reach the guest, IPv4 first. */
 export function addressesOf(result: unknown): AgentAddress[] {
   return reachable(
     interfacesOf(result).flatMap((iface) =>
@@ -126,7 +129,7 @@ export function addressesOf(result: unknown): AgentAddress[] {
   );
 }
 
-/** Without addresses that mean something on their own link only; IPv4 first. */
+/** Filters out loopback and link-local addresses, and sorts IPv4 first. */
 export function reachable(addresses: readonly AgentAddress[]): AgentAddress[] {
   return addresses
     .filter((one) => !/^(127\.|169\.254\.|fe80:|::1$)/i.test(one.address))
@@ -135,12 +138,15 @@ export function reachable(addresses: readonly AgentAddress[]): AgentAddress[] {
 
 export type FreezeState = 'frozen' | 'thawed' | 'unknown';
 
-/** `guest-fsfreeze-status`. */
+/** Parses the result of `guest-fsfreeze-status`. */
 export function freezeStateOf(result: unknown): FreezeState {
   return result === 'frozen' || result === 'thawed' ? result : 'unknown';
 }
 
-/** `guest-fstrim`: bytes that were freed, and the file systems that could not be trimmed, with why. */
+/**
+ * Parses the result of `guest-fstrim` into the number of bytes freed and an error message for each file
+ * system that could not be trimmed.
+ */
 export function trimOf(result: unknown): { freed: number; failed: readonly string[] } {
   const paths = rowsOf(rowOf(result).paths);
   return {
@@ -149,7 +155,7 @@ export function trimOf(result: unknown): { freed: number; failed: readonly strin
   };
 }
 
-/** Whether the configuration's `agent` text switches the agent on: `1`, `enabled=1,…`. */
+/** Returns true if the value of the `agent` config option enables the agent, as in `1` or `enabled=1,…`. */
 export function agentEnabled(value: unknown): boolean {
   return /^(?:enabled=)?(?:1|on|yes|true)\b/i.test(String(value ?? ''));
 }

@@ -1,4 +1,4 @@
-/** What the guest agent says about its guest, and what it can do in it. */
+/** Guest agent tab. Shows the information that the agent reports and the actions it supports. */
 import { Button } from '@patternfly/react-core';
 import { powerState } from '@ryokan/api/guest-actions.ts';
 import { agentQuestions } from '@ryokan/api/methods/qemu/qemu-agent.ts';
@@ -33,7 +33,7 @@ import {
 
 const PasswordDialog = lazy(() => import('./password-dialog.tsx'));
 
-/** How often what changes in a guest is asked for. */
+/** Polling interval for guest data that changes at runtime. */
 const everyMs = 15_000;
 
 export default function Agent(props: GuestTabProps) {
@@ -59,7 +59,10 @@ export default function Agent(props: GuestTabProps) {
   return <Loaded answer={info}>{({ result }) => <AgentPanels {...props} info={result} />}</Loaded>;
 }
 
-/** The channel is there, but nobody answers: what to do inside the guest. */
+/**
+ * Shows how to install the agent in the guest. Used when the agent is enabled in the config but does not
+ * respond.
+ */
 function Absent(props: { error: unknown; ostype: unknown; onRetry: () => unknown }) {
   const t = useT();
   const windows = /^w/.test(String(props.ostype ?? ''));
@@ -223,7 +226,7 @@ function UsersPanel({ node, vmid, actions }: PartProps & { actions: ReactNode })
   );
 }
 
-/** One question failed while others may have an answer. */
+/** Shows the error of a single agent query inline, because the other queries may have succeeded. */
 function Failure({ error }: { error: unknown }) {
   const t = useT();
   return error ? <Alert isInline isPlain variant="warning" title={describeError(error, t).text} /> : null;

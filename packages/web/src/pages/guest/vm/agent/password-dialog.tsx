@@ -6,10 +6,10 @@ import { TextField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 
-/** Shortest password that the API takes. */
+/** Minimum password length that the API accepts. */
 const shortest = agentSetUserPassword.params.properties.password.minLength ?? 5;
 
-/** A new password for a user of the guest, for those who have locked themselves out. */
+/** Dialog for resetting the password of a user inside the guest, for example after a lockout. */
 export default function PasswordDialog(props: { node: string; vmid: number; onClose: () => void }) {
   const t = useT();
   const { node, vmid } = props;

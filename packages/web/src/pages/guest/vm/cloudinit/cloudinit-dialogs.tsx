@@ -1,4 +1,4 @@
-/** One dialog for each cloud-init value. Loaded when the first of them opens. */
+/** Edit dialogs for the cloud-init options. The module is lazy-loaded when the first dialog opens. */
 
 import { useState } from 'react';
 import { AreaField, CheckField, SelectField, TextField } from '../../../../forms/fields.tsx';
@@ -53,7 +53,7 @@ function Dialog(props: CloudInitFormProps & { change: ConfigChange | undefined; 
   );
 }
 
-/** The value of a key as one text; empty takes the key away. */
+/** Returns the change that sets the row's key to `text`. An empty string deletes the key. */
 const one = (props: CloudInitFormProps, text: string) =>
   changeOf({ [props.row.key]: props.value }, { [props.row.key]: text });
 
@@ -73,7 +73,7 @@ function TextForm(props: CloudInitFormProps) {
   );
 }
 
-/** The password is never shown; the server keeps only its hash. */
+/** The current password is never displayed, because the server stores only its hash. */
 function PasswordForm(props: CloudInitFormProps) {
   const t = useT();
   const [text, setText] = useState('');

@@ -1,4 +1,4 @@
-/** Cloud-init values of a guest: which there are, and their texts taken apart and put together. Pure. */
+/** Pure functions that list the cloud-init options of a guest and parse and serialize their values. */
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
@@ -10,7 +10,7 @@ export type CloudInitKind = 'text' | 'password' | 'keys' | 'flag' | 'addresses' 
 export interface CloudInitRow {
   readonly key: string;
   readonly kind: CloudInitKind;
-  /** Undefined for `ipconfigN`, which is named by its network device. */
+  /** Undefined for `ipconfigN`, whose label is derived from the network device. */
   readonly label: PlainKey | undefined;
   readonly help?: PlainKey;
 }
@@ -28,7 +28,10 @@ const after: readonly CloudInitRow[] = [
   { key: 'cicustom', kind: 'files', label: 'cloudinit.files' },
 ];
 
-/** User, password and keys, then the addresses of each network device, then the rest. */
+/**
+ * Returns the table rows in display order: user, password, SSH keys, the addresses of each network device,
+ * then the remaining options.
+ */
 export function cloudInitRows(entries: ReadonlyMap<string, ConfigEntry>): CloudInitRow[] {
   const netDevices = [...entries.keys()]
     .flatMap((key) => /^(?:net|ipconfig)(\d+)$/.exec(key)?.[1] ?? [])
@@ -45,7 +48,7 @@ export function cloudInitRows(entries: ReadonlyMap<string, ConfigEntry>): CloudI
   ];
 }
 
-/** Key of the CD-ROM with the cloud-init data, when there is one. */
+/** Returns the config key of the cloud-init drive, if there is one. */
 export function cloudInitDrive(entries: ReadonlyMap<string, ConfigEntry>): string | undefined {
   for (const entry of entries.values()) {
     if (deviceGroup(entry.key, entry.value ?? entry.pending ?? '') === 'cloudinit') return entry.key;
@@ -77,7 +80,7 @@ export function readAddresses(text: string | undefined): Addresses {
   try {
     found = parsePropertyString(fieldsOf('ipconfig0'), text ?? '') as typeof found;
   } catch {
-    // What cannot be read starts empty; the table shows the text as it is.
+    // Start with an empty form if the value cannot be parsed. The table still shows the raw text.
   }
   const word = (key: string) => (typeof found[key] === 'string' ? (found[key] as string) : '');
   const mode = (value: string): Mode6 =>
@@ -93,7 +96,10 @@ export function readAddresses(text: string | undefined): Addresses {
   };
 }
 
-/** '' when there is nothing to say about the network device. */
+/**
+ * Serializes the addresses as an `ipconfigN` value. Returns an empty string if neither IPv4 nor IPv6 is
+ * configured.
+ */
 export function writeAddresses(addresses: Addresses): string {
   const { mode4, mode6 } = addresses;
   const parts: string[] = [];
@@ -104,13 +110,13 @@ export function writeAddresses(addresses: Addresses): string {
   return parts.join(',');
 }
 
-/** Static addresses need their length; nothing else is judged here, the schema does that. */
+/** Returns true if every static address has a prefix length. All other validation is left to the schema. */
 export function addressesReady(addresses: Addresses): boolean {
   const good = (mode: Mode6, ip: string) => mode !== 'static' || /^\S+\/\d+$/.test(ip.trim());
   return good(addresses.mode4, addresses.ip) && good(addresses.mode6, addresses.ip6);
 }
 
-/** Keys as the configuration holds them (URL-encoded, a line each). */
+/** Decodes the SSH keys, which the config stores URL-encoded, one per line. */
 export function readKeys(text: string | undefined): string {
   try {
     return decodeURIComponent((text ?? '').replaceAll('+', '%2B')).trim();
@@ -124,7 +130,7 @@ export function writeKeys(text: string): string {
   return encodeURIComponent(lines.filter(Boolean).join('\n'));
 }
 
-/** What one recognises a key by: its comment, else its kind and its end. */
+/** Returns a label for each SSH key. The label is the key's comment, or else its type and last characters. */
 export function keyNames(text: string): string[] {
   return text
     .split('\n')

@@ -30,7 +30,10 @@ const DriveDialog = lazy(() => import('../dialogs/cloudinit-drive-dialog.tsx'));
 
 type Open = { readonly kind: 'edit'; readonly row: CloudInitRow } | { readonly kind: 'preview' | 'drive' };
 
-/** What the guest is told at its start: user, keys, addresses, own files; with what its image still has from before. */
+/**
+ * Cloud-init tab. Shows the user, SSH keys, addresses and custom files, and marks values that differ from the
+ * current cloud-init image.
+ */
 export default function CloudInit(props: GuestTabProps) {
   const answer = useEntries(props.guest);
   return <Loaded answer={answer}>{(entries) => <CloudInitTable {...props} entries={entries} />}</Loaded>;
@@ -142,13 +145,13 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
   );
 }
 
-/** What the image of a guest has and what its next one will have. */
+/** The value of an option in the current cloud-init image and in the next one. */
 interface ImageChange {
   readonly before: string | undefined;
   readonly after: string | undefined;
 }
 
-/** What the image has and what it will have; undefined when both are the same. */
+/** Returns the values of a key in the current and the next image, or undefined if they are the same. */
 function changeOf(key: string, entries: Entries, inImage: Entries): ImageChange | undefined {
   const entry = entries.get(key);
   if (entry && hasPending(entry)) return { before: entry.value, after: future(entry) };

@@ -1,4 +1,4 @@
-/** Snippets in the place of what the node would generate: choosing one, editing it, making a new one. */
+/** Form for selecting, editing or creating the snippets that replace the generated cloud-init files. */
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useState } from 'react';
 import { may } from '../../../../api/session.ts';
@@ -29,7 +29,7 @@ export function FilesForm(props: CloudInitFormProps) {
   const known = volumes.map((volume) => volume.volid);
   const mayWrite = storages.length > 0 && may('storage', 'Datastore.AllocateTemplate');
   const set = (kind: FileKind, file: string) => setFiles({ ...files, [kind]: file });
-  // One dialog at a time: the snippet's takes the place of this one and comes back to it.
+  // Only one dialog can be open at a time, so the snippet editor replaces this form until the editor closes.
   if (editing)
     return (
       <Suspense fallback={null}>

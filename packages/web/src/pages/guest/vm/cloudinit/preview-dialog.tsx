@@ -13,7 +13,7 @@ const kinds: readonly (readonly ['user' | 'network' | 'meta', PlainKey])[] = [
   ['meta', 'cloudinit.fileMeta'],
 ];
 
-/** The files as the node makes them out of the present values. */
+/** Shows the cloud-init files that the node generates from the current config. */
 export default function PreviewDialog(props: { node: string; vmid: number; onClose: () => void }) {
   const t = useT();
   const { node, vmid } = props;

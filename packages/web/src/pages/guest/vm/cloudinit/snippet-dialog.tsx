@@ -21,11 +21,11 @@ import type { FileKind } from './cloudinit-model.ts';
 interface Props {
   readonly target: DialogTarget;
   readonly kind: FileKind;
-  /** The snippet that is edited; undefined makes a new one. */
+  /** Volume ID of the snippet to edit, or undefined to create a new one. */
   readonly volid: string | undefined;
-  /** Storages that hold snippets. */
+  /** Storages that support snippets. */
   readonly storages: readonly string[];
-  /** Volume ids that there are. */
+  /** Volume IDs of the existing snippets. */
   readonly taken: readonly string[];
   readonly onClose: () => void;
   readonly onSaved: (volid: string) => void;
@@ -38,7 +38,7 @@ const startOf: Readonly<Record<FileKind, string>> = {
   meta: 'instance-id: \n',
 };
 
-/** The text of a snippet, so that nobody needs a login on the node to write one. */
+/** Snippet editor, so that users can write snippets without shell access to the node. */
 export default function SnippetDialog(props: Props) {
   const t = useT();
   const { target, kind, volid, storages } = props;

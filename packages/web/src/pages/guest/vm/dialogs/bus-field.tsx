@@ -3,7 +3,7 @@ import { useT } from '../../../../i18n/index.ts';
 
 export const diskBuses = ['scsi', 'virtio', 'sata', 'ide'] as const;
 export type DiskBus = (typeof diskBuses)[number];
-/** VirtIO Block knows no CD-ROMs. */
+/** VirtIO Block does not support CD-ROMs. */
 export const cdromBuses = ['ide', 'sata', 'scsi'] as const satisfies readonly DiskBus[];
 
 const names: Readonly<Record<DiskBus, string>> = {
@@ -13,11 +13,13 @@ const names: Readonly<Record<DiskBus, string>> = {
   ide: 'IDE',
 };
 
-/** The bus of a new drive, with the key that it becomes or a word that the bus is full. */
+/**
+ * Bus selector for a new drive. Shows the config key that the drive will get, or an error if the bus is full.
+ */
 export function BusField<B extends DiskBus = DiskBus>(props: {
   bus: B;
   buses?: readonly B[];
-  /** The first free key on it. */
+  /** First unused key on the selected bus. */
   freeKey: string | undefined;
   onChange: (bus: B) => void;
 }) {

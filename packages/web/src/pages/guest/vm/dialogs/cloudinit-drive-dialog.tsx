@@ -6,7 +6,7 @@ import { freeKey } from '../../config/config-model.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import { BusField, cdromBuses } from './bus-field.tsx';
 
-/** The CD-ROM that carries the cloud-init data; the node makes and renews its image. */
+/** Dialog for adding a cloud-init drive. The node generates and updates its image. */
 export default function CloudInitDriveDialog({ target, entries, onClose }: DeviceDialogProps) {
   const t = useT();
   const [bus, setBus] = useState<(typeof cdromBuses)[number]>('ide');

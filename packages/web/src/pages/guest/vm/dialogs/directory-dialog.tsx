@@ -15,13 +15,15 @@ import { HostChoice } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';
 
-/** The directory that a mapping stands for on a node; undefined when it has none there. */
+/**
+ * Returns the path of a directory mapping on a node, or undefined if the mapping has no entry for that node.
+ */
 function pathOn(node: string, map: readonly string[]): string | undefined {
   const entry = map.map((text) => readFields(dirMapFields, text)).find((one) => one?.node === node);
   return entry === undefined ? undefined : String(entry.path);
 }
 
-/** A directory of the node that the guest mounts by virtiofs. */
+/** Dialog for sharing a host directory with the guest through virtiofs. */
 export function DirectoryDialog(props: DeviceDialogProps) {
   const t = useT();
   const { row, entries } = props;

@@ -14,7 +14,7 @@ import type { HardwareRow } from '../hardware-model.ts';
 import { BusField, type DiskBus } from './bus-field.tsx';
 import { DiskOptions } from './disk-options.tsx';
 
-/** A new disk, or (with a row) an unused volume that gets a bus again. */
+/** Adds a new disk. If `row` is given, reattaches that unused volume to a bus instead. */
 export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
   const volume = row ? row.next[row.id]?.split(',')[0] : undefined;
@@ -71,7 +71,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
   );
 }
 
-/** Options of a disk that is there. */
+/** Edits the options of an existing disk. */
 export function EditDiskDialog({ target, entries, row, onClose }: DeviceDialogProps & { row: HardwareRow }) {
   const t = useT();
   const text = future(entries.get(row.id)) ?? row.now[row.id] ?? '';

@@ -9,9 +9,9 @@ const more = ['aio', 'queues', 'serial', 'wwn', 'werror', 'rerror', 'detect_zero
 const limits = ['mbps_rd', 'mbps_wr', 'iops_rd', 'iops_wr'];
 const bursts = limits.map((name) => `${name}_max`);
 
-/** Options of a disk, as far as its bus has them. */
+/** Fields for the disk options that the disk's bus supports. */
 export function DiskOptions(props: {
-  /** A key of the bus: `scsi0`. */
+  /** Any config key on the bus, such as `scsi0`. */
   driveKey: string;
   values: FieldValues;
   onChange: (values: FieldValues) => void;

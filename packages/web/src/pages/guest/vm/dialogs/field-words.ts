@@ -1,4 +1,7 @@
-/** What the fields of property strings are called; which fields there are, and of what kind, the API's schema says. */
+/**
+ * Labels and help texts for the fields of property strings. The fields and their types come from the API
+ * schema.
+ */
 import type { FieldTexts } from '../../../../forms/schema-field.tsx';
 
 type Words = Readonly<Record<string, FieldTexts>>;

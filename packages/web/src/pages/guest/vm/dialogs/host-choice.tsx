@@ -1,4 +1,4 @@
-/** Devices of the node and mappings of the cluster, to choose one for a guest. */
+/** Form controls for selecting a host device or a cluster resource mapping for a guest. */
 import { Radio } from '@patternfly/react-core';
 import type { ReactNode } from 'react';
 import { ErrorNotice } from '../../../../components/feedback/error-notice.tsx';
@@ -6,11 +6,14 @@ import type { Answer } from '../../../../components/feedback/loaded.tsx';
 import { type Choice, SelectField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 
-/** A choice from a list that has to be asked for; what is set and not in it stays to be seen. */
+/**
+ * Dropdown whose options come from an API query. The current value stays visible even if the response does
+ * not include it.
+ */
 export function HostChoice<T>(props: {
   id: string;
   label: string;
-  /** Said when the list is empty. */
+  /** Message to show when the list is empty. */
   none: string;
   answer: Answer<readonly T[]>;
   choice: (one: T) => Choice;
@@ -38,7 +41,7 @@ export function HostChoice<T>(props: {
   );
 }
 
-/** A choice from the mappings of the cluster. */
+/** Dropdown of the cluster's resource mappings. */
 export function MappingChoice(props: {
   id: string;
   answer: Answer<readonly { readonly id: string; readonly description?: string | undefined }[]>;
@@ -59,14 +62,14 @@ export function MappingChoice(props: {
   );
 }
 
-/** One of several ways to name a device; its fields stand below the chosen one. */
+/** Radio group that shows the fields of the selected option directly below that option. */
 export function Ways<K extends string>(props: {
   name: string;
   ways: readonly {
     readonly key: K;
     readonly label: string;
     readonly help?: string;
-    /** True: the person may not; `help` says why. */
+    /** True if the user may not select this option. `help` gives the reason. */
     readonly disabled?: boolean;
     readonly body?: ReactNode;
   }[];

@@ -10,7 +10,10 @@ import { startMove } from '../../actions/copy-calls.ts';
 import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { volumeOf } from '../hardware-model.ts';
 
-/** A disk goes to another storage or format, also while its guest runs; the tab shows how far it is. */
+/**
+ * Dialog for moving a disk to another storage or format, even while the guest is running. Progress is shown
+ * in the tab.
+ */
 export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
   const t = useT();
   const [storage, setStorage] = useState('');

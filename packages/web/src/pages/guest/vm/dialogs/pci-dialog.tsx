@@ -19,7 +19,10 @@ import { TextDialog } from './text-dialog.tsx';
 
 type Way = 'device' | 'mapping';
 
-/** The address as the list has it: `0000:01:00.0` for `01:00`, `01:00.0` and `0000:01:00`. */
+/**
+ * Normalizes a PCI address to the form used in the device list. `01:00`, `01:00.0` and `0000:01:00` all
+ * become `0000:01:00.0`.
+ */
 function listed(host: string): string {
   const address = /^[a-f0-9]{4,}:/.test(host) ? host : `0000:${host}`;
   return /\.\w$/.test(address) || host === '' ? (host === '' ? '' : address) : `${address}.0`;
@@ -142,7 +145,7 @@ export function PciDialog(props: DeviceDialogProps) {
   );
 }
 
-/** Which part of a device that can be divided. */
+/** Dropdown of the mediated device (mdev) types that a PCI device offers. */
 function Mediated(props: { node: string; device: string; value: string; onChange: (mdev: string) => void }) {
   const t = useT();
   const answer = useCall(hardwareMdev, { node: props.node, 'pci-id-or-mapping': props.device });

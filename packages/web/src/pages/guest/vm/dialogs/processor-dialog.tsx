@@ -10,7 +10,7 @@ import { changeOf } from '../../config/device-change.ts';
 import { cpuModel } from '../../config/device-text.tsx';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 
-/** The `cpu` text with another model; flags and the rest stay. */
+/** Returns the `cpu` property string with the model replaced, keeping the flags and other options. */
 function withModel(text: string | undefined, model: string): string {
   try {
     return formatPropertyString(cpuFields, { ...parsePropertyString(cpuFields, text ?? ''), cputype: model });

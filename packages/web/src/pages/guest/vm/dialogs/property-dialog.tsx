@@ -1,4 +1,4 @@
-/** Devices whose form is nothing but the fields of their property string. */
+/** Generic dialog for devices whose form consists only of the fields of their property string. */
 import {
   formatPropertyString,
   propertyStringFields,
@@ -24,14 +24,14 @@ import {
 import { TextDialog } from './text-dialog.tsx';
 
 export interface PropertyDevice {
-  /** Configuration key; of a numbered family its name. */
+  /** Config key, or the key prefix if `numbered` is set. */
   readonly key: string;
   readonly numbered?: true;
   readonly fields: TObject;
   readonly title: PlainKey;
   readonly help?: PlainKey;
   readonly words: Readonly<Record<string, FieldTexts>>;
-  /** What a new device begins with. */
+  /** Initial values for a new device. */
   readonly preset: FieldValues;
 }
 
@@ -82,7 +82,7 @@ export const propertyDevices = {
   },
 } as const satisfies Partial<Record<DeviceGroup, PropertyDevice>>;
 
-/** The values of a property string; undefined when it cannot be read. */
+/** Parses a property string. Returns undefined if it is invalid. */
 export function readFields(fields: TObject, text: string): FieldValues | undefined {
   return readPropertyString(fields, text).value as FieldValues | undefined;
 }
@@ -91,12 +91,13 @@ export function PropertyDialog(props: DeviceDialogProps & { device: PropertyDevi
   const t = useT();
   const { row, device } = props;
   const { fields } = device;
-  // The display's row stands always, under a name of its own.
+  // `row.id` is only the config key for numbered devices. The display row, for example, always exists and has
+  // an ID other than `vga`.
   const key = device.numbered ? (row?.id ?? freeKey(device.key, new Set(props.entries.keys()))) : device.key;
   const text = (key === undefined ? undefined : row?.next[key]) ?? '';
   const before = text === '' ? undefined : readFields(fields, text);
   const [values, setValues] = useState<FieldValues>(before ?? device.preset);
-  // A text that the schema does not know is edited as it is written.
+  // Fall back to editing the raw text if it does not match the schema.
   if (text !== '' && !before && row) return <TextDialog {...props} row={row} configKey={key} />;
   return (
     <ConfigDialog

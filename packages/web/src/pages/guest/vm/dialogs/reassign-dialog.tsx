@@ -14,7 +14,7 @@ import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { volumeOf } from '../hardware-model.ts';
 import { BusField, type DiskBus, diskBuses } from './bus-field.tsx';
 
-/** Gives a disk with all its data to another guest of the node. */
+/** Dialog for reassigning a disk and its data to another guest on the same node. */
 export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
   const t = useT();
   const { type, node, vmid } = target;

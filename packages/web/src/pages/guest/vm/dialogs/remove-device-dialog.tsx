@@ -12,8 +12,8 @@ import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { hasVolume, volumeOf } from '../hardware-model.ts';
 
 /**
- * Takes a device away. A disk is kept as unused unless the person wants its volume removed; a volume of a container first
- * becomes an unused one.
+ * Confirms the removal of a device. A VM disk is kept as an unused disk unless the user chooses to delete its
+ * volume. A container volume is always detached first.
  */
 export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
   const t = useT();

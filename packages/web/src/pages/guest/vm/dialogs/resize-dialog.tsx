@@ -10,7 +10,7 @@ import { useFormat } from '../../../../util/use-format.ts';
 import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { volumeOf } from '../hardware-model.ts';
 
-/** Makes a disk larger, also while its guest runs. */
+/** Dialog for growing a disk, even while the guest is running. */
 export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
   const t = useT();
   const [grow, setGrow] = useState('');

@@ -1,4 +1,4 @@
-/** Devices that are one choice or one text. */
+/** Dialogs for devices that need only a single dropdown or text field. */
 import { capabilitiesMachines } from '@ryokan/api/methods/node/node-capabilities.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { machineFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -97,7 +97,7 @@ const ports = {
   parallel: { title: 'hardware.parallel', help: 'hardware.parallelHelp', preset: '/dev/parport0' },
 } as const;
 
-/** A serial or parallel port. */
+/** Dialog for a serial or parallel port. */
 export function PortDialog(props: DeviceDialogProps & { family: keyof typeof ports }) {
   const t = useT();
   const { row, target, entries, onClose, family } = props;

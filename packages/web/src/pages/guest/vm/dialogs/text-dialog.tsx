@@ -6,7 +6,10 @@ import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import type { HardwareRow } from '../hardware-model.ts';
 
-/** For devices without a form of their own: the text of the configuration, checked by the API's schema. */
+/**
+ * Fallback dialog for devices without a dedicated form. Edits the raw config value, which is validated
+ * against the API schema.
+ */
 export function TextDialog(props: DeviceDialogProps & { row: HardwareRow; configKey?: string }) {
   const t = useT();
   const { row, configKey: key = row.id } = props;

@@ -17,7 +17,10 @@ import { TextDialog } from './text-dialog.tsx';
 
 type Way = 'device' | 'port' | 'mapping' | 'spice';
 
-/** Class of hubs (USB class codes, usb.org): what hangs on them is of interest, not they. */
+/**
+ * USB class code for hubs (see usb.org). Hubs are filtered out, because only the devices connected to them
+ * are useful to a guest.
+ */
 export const hubClass = 9;
 
 function wayOf(values: FieldValues): Way {
