@@ -1,6 +1,6 @@
 /**
- * What access control costs: rights on many objects, a login without its password's hash, and calls with an API token
- * while the node has one core.
+ * Benchmarks access control: permission checks on many objects, login excluding the password hash, and API
+ * token requests with the node pinned to one core.
  */
 import { heldOn } from '@ryokan/server/access/permissions.ts';
 import { parseUserConfig } from '@ryokan/server/access/user-config.ts';
@@ -16,17 +16,19 @@ import type { LoadRequest, LoadResult } from './load.ts';
 
 const resources = 10_000;
 const entries = 200;
-/** Most milliseconds for one check of all resources. */
+/** Target for checking permissions on all resources once, in ms. */
 const wantedCheck = 20;
 const checkRounds = 15;
-/** Most milliseconds for a login. */
+/** Target for a login, in ms. */
 const wantedLogin = 10;
 const logins = 200;
-/** Requests a second with a token, and most milliseconds of 99 in 100 of them. */
+/** Target rate of API token requests per second, and the maximum p99 latency at that rate in ms. */
 const wantedRate = 500;
 const wantedLatency = 50;
 const connections = 8;
-/** Milliseconds before the first measurement: V8 compiles what is hot only after some thousand calls. */
+/**
+ * Warm-up time before the first measurement, in ms. V8 optimizes hot code only after a few thousand calls.
+ */
 const warmUpTime = 3000;
 const loadTime = 8000;
 
@@ -47,7 +49,10 @@ export async function access(context: BenchContext): Promise<Measured[]> {
   }
 }
 
-/** A user with rules of all kinds: on single guests, for groups, on pools, some that take away. */
+/**
+ * Returns a user.cfg with all kinds of ACL entries for one user: on single guests, through groups, on pools,
+ * and entries that deny access.
+ */
 function userConfigText(): string {
   const lines = ['user:ann@pve:1:0:::::', 'group:ops:ann@pve:', 'group:dev:ann@pve:'];
   const pools = 20;
@@ -64,7 +69,9 @@ function userConfigText(): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** First after a change of user.cfg, when nothing is remembered, then again. */
+/**
+ * Measures permission checks with a cold cache, as after a change to user.cfg, and then with a warm cache.
+ */
 function checkFigures(): Measured[] {
   const text = userConfigText();
   const first: number[] = [];
@@ -82,7 +89,7 @@ function checkFigures(): Measured[] {
       return took;
     };
     const times = [check(), check()] as const;
-    // The first rounds are V8's.
+    // Discard the first rounds as V8 warm-up.
     if (round < 3) continue;
     first.push(times[0]);
     again.push(times[1]);
@@ -96,7 +103,10 @@ function checkFigures(): Measured[] {
   ];
 }
 
-/** A ticket in place of the password: all of a login but the hash. Beside it, a call that does nothing. */
+/**
+ * Measures a login that uses a ticket as the password, which covers everything except password hashing. The
+ * baseline is a no-op API call.
+ */
 async function loginFigure(node: TestNode, admin: ApiSession): Promise<Measured> {
   const username = 'admin@pve';
   const { ticket } = await admin.call<{ ticket: string }>('POST', '/access/ticket', {
@@ -125,7 +135,10 @@ async function loginFigure(node: TestNode, admin: ApiSession): Promise<Measured>
   };
 }
 
-/** A token of a user with a few rules asks for one guest; daemon and gateway share one core. */
+/**
+ * Measures API token requests for one guest's config, made by a user with few ACL entries. The daemon and the
+ * gateway share one core.
+ */
 async function tokenFigures(node: TestNode, admin: ApiSession, load: Helper): Promise<Measured[]> {
   await admin.call('POST', '/access/users', { userid: 'robot@pve' });
   await admin.call('PUT', '/access/acl', { path: '/vms', roles: 'PVEAuditor', users: 'robot@pve' });

@@ -1,6 +1,7 @@
 /**
- * Backups of a running guest with a disk of 4 GiB, 1 GiB of it data, into an archive and into a deduplicated storage; beside zstd,
- * restic, borg and qemu-img. A second disk has a guest that writes all the time: what a slow backup does to it.
+ * Benchmarks backups of a running guest with a 4 GiB disk that holds 1 GiB of data, both to an archive and to
+ * a deduplicated storage. Compares the results with zstd, restic, borg and qemu-img. The guest writes
+ * continuously to a second disk, to measure how a slow backup affects its write latency.
  */
 import { access, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,7 +20,7 @@ const rounds = 2;
 
 export async function backup({ note }: BenchContext): Promise<Measured[]> {
   const node = await startNode({ name: 'bench' });
-  // Not in the node's own folder, where it allows no storage.
+  // Storages are not allowed inside the node's data directory.
   const folder = await mkdtemp('/var/tmp/ryokan-bench-');
   let ends: TaskEnds | undefined;
   try {
@@ -39,7 +40,7 @@ export async function backup({ note }: BenchContext): Promise<Measured[]> {
     await fill(disk);
     await installRecordGuest(join(images, `vm-${vmid}-disk-1.raw`));
     await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-    // Without KVM the guest's own work would take a core from the programs that are compared.
+    // Pause the guest. Without KVM, it would take a core away from the programs being compared.
     await qmp(node.guestSocket(vmid, 'qmp'), 'stop');
     const bench = { node, admin, ends, disk, folder, note };
     return [await archives(bench), ...(await stores(bench)), await restores(bench), await latency(bench)];
@@ -59,7 +60,7 @@ interface Parts {
   readonly note: (line: string) => void;
 }
 
-/** What programs and libraries look like, in many places of the disk. */
+/** Fills the disk with 1 GiB of realistic data (programs and libraries from /usr). */
 async function fill(disk: string): Promise<void> {
   const args = ['--create', '--file=-', '--sparse', '/usr/lib', '/usr/bin', '/usr/share'];
   const script =
@@ -67,7 +68,7 @@ async function fill(disk: string): Promise<void> {
   await run('bash', ['-c', script, disk, ...args], { timeout: 300_000 });
 }
 
-/** Milliseconds. */
+/** Returns the duration of `work` in ms. */
 async function timed(work: () => Promise<unknown>): Promise<number> {
   const begin = performance.now();
   await work();
@@ -85,7 +86,7 @@ async function archives(parts: Parts): Promise<Measured> {
   for (let round = 1; round <= rounds; round++) {
     parts.note(`archive ${round} of ${rounds}`);
     ours.push(await backUp(parts, 'local'));
-    // The same bytes through the same program, with no guest in the way.
+    // Baseline: compress the same data with zstd directly, without a guest.
     const byHand = ['-1', '-T2', '--quiet', '--force', '-o', out, parts.disk];
     raw.push(await timed(() => run('zstd', byHand, { timeout: 300_000 })));
   }
@@ -102,7 +103,10 @@ async function archives(parts: Parts): Promise<Measured> {
 
 const others = ['restic', 'borg'] as const;
 
-/** Each round has storages and repositories of its own, so that all of them store everything. */
+/**
+ * Benchmarks deduplicated backups. Each round uses new storages and repositories, so every tool has to store
+ * all the data.
+ */
 async function stores(parts: Parts): Promise<Measured[]> {
   const { node, folder, note } = parts;
   const present: (typeof others)[number][] = [];
@@ -192,7 +196,7 @@ async function restores({ node, ends, disk, folder, note }: Parts): Promise<Meas
     const target = { vmid: 200 + round, archive, unique: 1 };
     ours.push(await timed(() => ends.run('POST', `${node.path}/qemu`, target)));
     const copy = join(folder, 'copy.raw');
-    // A restore is on the disk when it has ended; with this cache mode, so is the copy.
+    // A restore flushes its data to disk before it finishes. This cache mode makes qemu-img do the same.
     const args = ['convert', '-U', '-t', 'writeback', '-f', 'raw', '-O', 'raw', disk, copy];
     raw.push(await timed(() => run('qemu-img', args, { timeout: 300_000 })));
     await rm(copy);
@@ -208,9 +212,9 @@ async function restores({ node, ends, disk, folder, note }: Parts): Promise<Meas
   };
 }
 
-/** Seconds in which the guest's writes are watched, with a backup and without. */
+/** Duration of each write latency measurement (with and without a backup), in seconds. */
 const watched = 10;
-/** KiB/s */
+/** Bandwidth limit for the slow backup, in KiB/s. */
 const slowly = 20 * 1024;
 
 async function latency({ node, admin, folder, note }: Parts): Promise<Measured> {
@@ -242,7 +246,7 @@ async function latency({ node, admin, folder, note }: Parts): Promise<Measured> 
   };
 }
 
-/** From 10 µs on, each a tenth longer than the one before; nanoseconds. */
+/** Histogram bucket boundaries in ns, starting at 10 µs and growing by 10% each. */
 const steps = Array.from({ length: 160 }, (_, step) => Math.round(10_000 * 1.1 ** step));
 
 interface DiskStats {
@@ -253,13 +257,13 @@ interface DiskStats {
   };
 }
 
-/** Of the disk that the guest writes to. */
+/** Returns QEMU's block statistics for the disk that the guest writes to. */
 async function statsOf(node: TestNode): Promise<DiskStats | undefined> {
   const all = (await qmp(node.guestSocket(vmid, 'qmp'), 'query-blockstats')) as DiskStats[];
   return all.find(({ qdev }) => qdev?.includes('virtio0'));
 }
 
-/** Milliseconds within which 99 of 100 writes are done, as QEMU counts them. */
+/** Returns the p99 write latency in ms, taken from QEMU's latency histogram. */
 async function writeLatency(node: TestNode): Promise<number> {
   const id = (await statsOf(node))?.qdev;
   await qmp(node.guestSocket(vmid, 'qmp'), 'block-latency-histogram-set', { id, 'boundaries-write': steps });

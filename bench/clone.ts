@@ -1,6 +1,7 @@
 /**
- * Clones by the API beside qemu-img and QEMU by hand: one linked clone of a template of 8 GiB; and 20 of them made and
- * started at once, beside a shell script that does the same one after the other.
+ * Benchmarks cloning through the API against running qemu-img and QEMU directly. Measures one linked clone of
+ * an 8 GiB template. Also measures 20 clones created and started concurrently, compared with a shell script
+ * that does the same sequentially.
  */
 import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,11 +17,13 @@ const template = 900;
 const cloneRounds = 15;
 const crowdRounds = 3;
 const crowd = 20;
-/** What the product may add to the raw clone (ms). */
+/** Maximum overhead over the raw clone, in ms. */
 const allowance = 100;
-/** How much longer the crowd may take than by hand. */
+/** Maximum ratio of the batch time through the API to the time of the shell script. */
 const factor = 1.2;
-/** Pause before each clone (ms): the worker that waits as a spare has to be ready again, as it is in real life. */
+/**
+ * Pause before each clone, in ms. It lets the spare worker become ready again, as it would be in real use.
+ */
 const settle = 700;
 
 interface Bench {
@@ -105,7 +108,7 @@ async function manyAtOnce(bench: Bench, note: BenchContext['note']): Promise<Mea
   };
 }
 
-/** Milliseconds until the last guest runs. */
+/** Clones and starts all guests through the API. Returns the time in ms until the last guest is running. */
 async function crowdByApi({ node, ends }: Bench, vmids: readonly number[]): Promise<number> {
   const begun = performance.now();
   const started = vmids.map(async (newid) => {
@@ -122,11 +125,15 @@ async function removeAll({ node, admin }: Bench, vmids: readonly number[]): Prom
   }
 }
 
-/** The same guests by a script that makes each image and starts each QEMU, which comes back when its guest runs. */
+/**
+ * Baseline: runs a script that creates each image and starts each QEMU, which daemonizes once its guest is
+ * running. Returns the time in ms.
+ */
 async function crowdByHand({ node, base }: Bench, { program, args }: RawGuest): Promise<number> {
   const folder = join(node.dataDir, 'by-hand');
   await mkdir(folder);
-  // -S: the product lets the guest go itself; here it goes at once. The sandbox does not allow -daemonize.
+  // Drop -S, because Ryokan resumes the guest itself whereas here it must start immediately. Drop -sandbox,
+  // because it does not allow -daemonize.
   const words = args
     .filter((word, i) => word !== '-S' && word !== '-sandbox' && args[i - 1] !== '-sandbox')
     .map((word) => quoted(word, node, folder));
@@ -152,7 +159,10 @@ done\n`,
   }
 }
 
-/** A word of the command line of guest 7300 for the script's guest `$vmid`, with sockets and image in its folder. */
+/**
+ * Shell-quotes an argument from the command line of guest 7300 and adapts it to the script's guest `$vmid`,
+ * whose sockets and image are in `folder`.
+ */
 function quoted(word: string, node: TestNode, folder: string): string {
   const moved = word
     .replaceAll(/storage\/images\/7300\/vm-7300-disk-0\.qcow2/g, 'by-hand/7300.qcow2')

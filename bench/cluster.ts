@@ -1,6 +1,9 @@
 /**
- * What a cluster of three nodes costs: a change beside a bare put into the same etcd, a call that another node answers beside
- * the same call there, the list of all guests beside that of a single node; and what a single node is since there are clusters.
+ * Benchmarks the overhead of a three-node cluster. Compares:
+ * - a config change with a plain put into the same etcd
+ * - a forwarded request with the same request sent directly to the target node
+ * - the list of all guests with the same list on a standalone node
+ * - a standalone node with the last release before clustering
  */
 import { join } from 'node:path';
 import { clusterTls } from '@ryokan/server/cluster/pki/cluster-certificates.ts';
@@ -33,16 +36,19 @@ import type { LoadRequest, LoadResult } from './load.ts';
 
 const guests = 3000;
 const calls = 200;
-/** Of a bare put. */
+/** Maximum duration of a config change, as a multiple of a plain etcd put. */
 const wantedChange = 3;
-/** Milliseconds from the answer to the caller until every node shows the change. */
+/** Maximum time from the API response until every node sees the change, in ms. */
 const wantedVisible = 50;
-/** Milliseconds that another node's answer may take longer. */
+/** Maximum extra latency of a forwarded request, in ms. */
 const wantedForwarding = 5;
-/** Share of a single node's CPU time, and of its memory: as much as two runs of the same differ. */
+/**
+ * Tolerance for comparing CPU time and memory with a standalone node. Two identical runs can differ by this
+ * factor.
+ */
 const same = 0.9;
 const rounds = 5;
-/** Rounds until V8 has compiled what a call needs. */
+/** Number of rounds to discard while V8 optimizes the request path. */
 const warmUp = 3;
 const quiet = 15;
 
@@ -88,7 +94,7 @@ async function changes(session: ApiSession, nodes: readonly ClusterNode[]): Prom
   const [first] = nodes as [ClusterNode];
   const etcd = new EtcdClient([`https://${first.address}:2379`], clusterTls(dataPaths(first.data)));
   const stores = nodes.map(({ data }) => openConfigStore(join(data, 'config.db')));
-  /** When each node's copy had the last change. */
+  /** Time at which each node's local store received the latest change. */
   const seen = stores.map(() => 0);
   stores.forEach((store, index) => {
     store.watch('datacenter.cfg', () => {
@@ -139,7 +145,7 @@ async function changes(session: ApiSession, nodes: readonly ClusterNode[]): Prom
 }
 
 async function forwarding(here: ApiSession, there: ApiSession, target: ClusterNode): Promise<Measured> {
-  // Guests are spread over the nodes in turn, so the second has the second.
+  // Guests are assigned to nodes round-robin, so the second guest is on the second node.
   const path = `/nodes/${target.name}/qemu/${firstVmid + 1}/config`;
   await waitFor(() => there.get(path).catch(() => undefined), { timeout: 10, what: path });
   const ours: number[] = [];
@@ -160,8 +166,8 @@ async function forwarding(here: ApiSession, there: ApiSession, target: ClusterNo
 }
 
 /**
- * Milliseconds of CPU time that a node takes for one call, besides what it does anyway. Rates would say nothing where several nodes
- * share a machine.
+ * Returns the CPU time per request in ms, minus the node's idle CPU usage. Request rates would be meaningless
+ * because several nodes share one machine.
  */
 async function costOfCall(
   load: Helper,
@@ -219,7 +225,7 @@ async function resources(session: ApiSession, node: ClusterNode): Promise<Measur
   }
 }
 
-/** Beside the last release without clusters. */
+/** Compares a standalone node with the last release before clustering. */
 async function singleNode({ note }: BenchContext): Promise<Measured[]> {
   const commit = `${firstClusterCommit}^`;
   const missing = await oldReleaseMissing(commit);

@@ -1,4 +1,4 @@
-/** The raw tool beside the API: Fastify over HTTPS with routes that return bytes it already has. */
+/** Baseline for the API benchmark: a Fastify HTTPS server whose routes return bodies from memory. */
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
@@ -6,20 +6,20 @@ import type { fastify as Fastify } from 'fastify';
 import type { Role } from './lib/children.ts';
 
 export interface FastifyRequest {
-  /** PEM. */
+  /** Certificate in PEM format. */
   readonly cert: string;
   readonly key: string;
-  /** Path of each route to the file with its body. */
+  /** Maps each route path to the file that holds its response body. */
   readonly routes: Readonly<Record<string, string>>;
 }
 
-/** Answers with the port. */
+/** Returns the helper role that starts the server and replies with its port. */
 export function fastifyRole(): Role {
   return (message) => serve(message as FastifyRequest);
 }
 
 async function serve({ cert, key, routes }: FastifyRequest): Promise<number> {
-  // Loaded at run time: as a helper's package it is no part of what `./ryokan bench` bundles.
+  // Load Fastify at run time. Only this helper needs it, so `./ryokan bench` does not bundle it.
   const { fastify } = createRequire(import.meta.url)('fastify') as { fastify: typeof Fastify };
   const app = fastify({ https: { cert, key }, logger: false });
   for (const [path, file] of Object.entries(routes)) {

@@ -1,6 +1,7 @@
 /**
- * The Web UI in headless Chromium with nothing in its cache: until something is painted, until the tree shows guests, and
- * how much has to be loaded for it. Beside it a page of one line from the same server, which is what the browser takes.
+ * Benchmarks loading the Web UI in headless Chromium with an empty cache. Measures the time to first paint,
+ * the time until the tree shows guests, and the download size. The baseline is a one-line file from the same
+ * server, which shows the browser's own overhead.
  */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -19,7 +20,7 @@ import { nodeWithGuests } from './lib/guests.ts';
 
 const rounds = 5;
 const guests = 1000;
-/** Bytes of the files of the Web UI that an initial load takes, compressed with gzip. */
+/** Maximum gzip-compressed size of the Web UI files in an initial load, in bytes. */
 const sizeLimit = 400_000;
 const browserPath = '/usr/bin/chromium';
 const browserFlags = [
@@ -27,29 +28,31 @@ const browserFlags = [
   ...['--disable-background-networking', '--disable-component-update', '--disable-sync'],
 ];
 
-/** Of one load of a page. */
+/** Measurements of one page load. */
 interface Load {
-  /** Milliseconds from the navigation to the first contentful paint. */
+  /** Time from navigation to the first contentful paint, in ms. */
   readonly painted: number;
-  /** Milliseconds until `shows` was there. */
+  /** Time until the `shows` text appeared, in ms. */
   readonly shown: number;
-  /** Bytes received until then, headers included: of the Web UI's own files, and of answers of the API. */
+  /**
+   * Bytes received for the Web UI's own files, including headers. `data` is the same count for API responses.
+   */
   readonly files: number;
   readonly data: number;
-  /** The files by their URLs. */
+  /** URLs of the loaded files. */
   readonly urls: readonly string[];
 }
 
 interface View {
   readonly path: string;
-  /** Text that is there when the page is of use; without it the first paint counts. */
+  /** Text that appears once the page is usable. If omitted, only the first paint is measured. */
   readonly shows?: string;
   readonly session?: BrowserContextOptions['storageState'];
 }
 
 export async function firstPaint({ note }: BenchContext): Promise<Measured[]> {
   if (!existsSync(browserPath)) throw new CannotMeasure(`there is no ${browserPath}`);
-  // Loaded at run time: bundled it would not find its own files.
+  // Load Playwright at run time, because a bundled copy cannot find its own files.
   const { chromium } = createRequire(import.meta.url)('playwright-core') as { chromium: typeof Chromium };
   const node = await nodeWithGuests(guests);
   const browser = await chromium.launch({ executablePath: browserPath, args: browserFlags });
@@ -75,7 +78,10 @@ export async function firstPaint({ note }: BenchContext): Promise<Measured[]> {
   }
 }
 
-/** Bytes of everything that one of the loads took, as a client gets it that knows gzip only. */
+/**
+ * Returns the total size in bytes of all files used by these loads, as served to a client that supports only
+ * gzip.
+ */
 async function gzipSize(node: TestNode, loads: readonly Load[]): Promise<number> {
   const client = new HttpClient(node.url);
   try {
@@ -123,7 +129,7 @@ function figures(
   ];
 }
 
-/** Logs in as a person does; gives what the browser then keeps. */
+/** Logs in through the form and returns the browser's storage state. */
 async function logIn(browser: Browser, node: TestNode): Promise<NonNullable<View['session']>> {
   const context = await browser.newContext({ ignoreHTTPSErrors: true, locale: 'en-US' });
   try {
@@ -139,7 +145,7 @@ async function logIn(browser: Browser, node: TestNode): Promise<NonNullable<View
   }
 }
 
-/** In a context of its own, which has an empty cache. */
+/** Loads a view in a new browser context, which has an empty cache. */
 async function load(browser: Browser, node: TestNode, view: View): Promise<Load> {
   const context = await browser.newContext({
     ignoreHTTPSErrors: true,
@@ -175,7 +181,10 @@ async function loadIn(context: BrowserContext, url: string, shows: string | unde
   return { painted, shown, ...bytes, urls: [...urls.values()].filter(isFile) };
 }
 
-/** A script for the page: looks once a frame, without anything that the page's security policy would have to allow. */
+/**
+ * Returns a page script that checks for `text` once per animation frame. It uses nothing that the Content
+ * Security Policy would have to allow.
+ */
 const watchForText = (text: string): string => `
   window.benchShown = new Promise((resolve) => {
     const look = () =>

@@ -1,6 +1,7 @@
 /**
- * Small and large answers of the API over TLS, beside a bare Fastify server that returns the same bytes from memory.
- * The caller is admin@pve with a ticket: login, permissions and all else that an ordinary call has are part of it.
+ * Benchmarks small and large API responses over TLS against a bare Fastify server that returns the same bytes
+ * from memory. Requests use a ticket for admin@pve, so they include authentication, permission checks and all
+ * other work of a normal request.
  */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,17 +22,21 @@ import { cpuSeconds, nodeProcesses } from './lib/processes.ts';
 import type { LoadRequest, LoadResult } from './load.ts';
 
 const rounds = 5;
-/** Milliseconds of each round on each server. */
+/** Duration of each round per server, in ms. */
 const duration = 1000;
 const connectionCounts = [8, 1];
 /**
- * The rate that a target is about needs several connections. One alone, which sends its next request when the answer is
- * there, shows how long the way through two processes takes: about twice as long as through Fastify's one.
+ * Minimum number of connections for the rate target to apply. A single connection waits for each response, so
+ * it measures latency instead. That latency is about twice Fastify's, because a request passes through two
+ * processes.
  */
 const fewestForTarget = 8;
-/** Milliseconds before the first round: V8 compiles what is hot in three processes only after some thousand calls. */
+/**
+ * Warm-up time before the first round, in ms. V8 optimizes the hot code in the three processes only after a
+ * few thousand requests.
+ */
 const warmUpTime = 3000;
-/** Share of Fastify's rate. */
+/** Target request rate, as a fraction of Fastify's. */
 const wantedRate = 0.5;
 
 interface Route {
@@ -98,11 +103,11 @@ async function withNode(
   }
 }
 
-/** Of one server over all rounds. */
+/** Measurements of one server across all rounds. */
 interface Tally {
   readonly rates: number[];
   readonly latencies: number[];
-  /** CPU time of the server a request (ms). */
+  /** Server CPU time per request, in ms. */
   readonly cpu: number[];
 }
 

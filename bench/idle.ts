@@ -1,22 +1,22 @@
-/** What Ryokan itself takes of a machine while nobody asks it for anything. */
+/** Benchmarks the memory and CPU usage of Ryokan itself while it is idle. */
 import type { TestNode } from '../test/support/node/node.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { type BenchContext, type Measured, single } from './lib/figure.ts';
 import { nodeWithGuests } from './lib/guests.ts';
 import { cpuSeconds, memoryOf, nodeProcesses } from './lib/processes.ts';
 
-/** Seconds without a call before memory is read. */
+/** Idle time before memory is measured, in seconds. */
 const quiet = 15;
 const memoryLimits: Readonly<Record<number, number>> = { 0: 200, 1000: 260 };
 
 const runningGuests = 10;
 /**
- * Seconds for the firmware to come to its end and for a fresh worker to take the place of those that ran the starts (some
- * 0.4 s of CPU time, about 7 s after the last task); then the seconds over which CPU time is measured.
+ * Time to wait before measuring CPU usage, in seconds. It lets the firmware finish and a new worker replace
+ * those that ran the start tasks, which takes about 0.4 s of CPU time about 7 s after the last task.
  */
 const bootTime = 15;
 const cpuTime = 20;
-/** Percent of one core. */
+/** Maximum CPU usage, in percent of one core. */
 const cpuLimit = 2;
 
 export async function idle(context: BenchContext): Promise<Measured[]> {
@@ -58,7 +58,7 @@ async function measureMemory(nodes: readonly TestNode[], { note }: BenchContext)
 
 const megabytes = (bytes: number): number => bytes / 1e6;
 
-/** What a person who looks at the Web UI asks for, then goes away. */
+/** Sends the requests of a brief visit to the Web UI, then disconnects. */
 async function useOnce(node: TestNode): Promise<void> {
   const admin = await node.admin();
   for (const path of ['/version', '/cluster/resources', '/cluster/tasks', `${node.path}/status`]) {
@@ -67,7 +67,10 @@ async function useOnce(node: TestNode): Promise<void> {
   admin.close();
 }
 
-/** The smallest guests that really run: the firmware finds no boot device and says so again and again. */
+/**
+ * Returns the config of the smallest guest that actually runs. Its firmware finds no boot device and keeps
+ * retrying.
+ */
 const tinyGuest = (vmid: number): string =>
   `memory: 16\ncores: 1\nname: idle-${vmid}\nscsihw: virtio-scsi-pci\n`;
 

@@ -1,34 +1,36 @@
 /**
- * Load generator: connections over TLS that each send the same GET as soon as the last answer is complete. Speaks
- * just as much HTTP as this needs, so that it takes as little of the machine as it can from the server it measures.
+ * HTTPS load generator. Each connection repeats the same GET request as soon as the previous response is
+ * complete. It implements only the minimum of HTTP, to take as little CPU as possible away from the server
+ * under test.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type TLSSocket } from 'node:tls';
 import type { Role } from './lib/children.ts';
 
 export interface LoadRequest {
-  /** Default 127.0.0.1. */
+  /** Defaults to 127.0.0.1. */
   readonly host?: string;
   readonly port: number;
-  /** Path with query. */
+  /** Request path, including the query string. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly connections: number;
-  /** Milliseconds. Requests under way at the end are completed and counted. */
+  /** Duration in ms. Requests still in flight at the end are completed and counted. */
   readonly duration: number;
   /**
-   * Requests a second over all connections. Each has its moment and its latency counts from there, also when it had to
-   * wait for a free connection. Without it every connection sends its next request as soon as it has its answer.
+   * Requests per second across all connections. Each request has a scheduled start time and its latency is
+   * measured from that time, including any wait for a free connection. If omitted, each connection sends its
+   * next request as soon as it receives a response.
    */
   readonly rate?: number;
 }
 
 export interface LoadResult {
-  /** Milliseconds of each request, from its first byte sent to its last byte received. */
+  /** Latency of each request in ms, from the first byte sent to the last byte received. */
   readonly latencies: number[];
-  /** Milliseconds from the first request to the last answer. */
+  /** Time from the first request to the last response, in ms. */
   readonly elapsed: number;
-  /** Bytes of one answer's body. */
+  /** Size of one response body in bytes. */
   readonly bodySize: number;
 }
 
@@ -41,7 +43,7 @@ async function generate(request: LoadRequest): Promise<LoadResult> {
   const text = requestText(request);
   const clients = sockets.map((socket) => new Client(socket, text));
   try {
-    // The first answer of a connection is not counted: the server builds what it keeps for it.
+    // Exclude the first request on each connection, because the server sets up its per-connection state then.
     await Promise.all(clients.map((client) => client.exchange()));
     const latencies: number[] = [];
     const begun = performance.now();
@@ -84,11 +86,14 @@ function requestText({ port, path, headers }: LoadRequest): Buffer {
 
 const headEnd = Buffer.from('\r\n\r\n');
 
-/** One connection with one request under way at a time. Takes answers with a Content-Length and status 200 only. */
+/**
+ * A connection with one request in flight at a time. Accepts only responses with status 200 and a
+ * Content-Length.
+ */
 class Client {
   bodySize = 0;
   private head: Buffer | undefined;
-  /** Bytes of the body still to come. */
+  /** Number of body bytes not yet received. */
   private missing = 0;
   private sent = 0;
   private settle: { resolve(latency: number): void; reject(error: Error): void } | undefined;
@@ -102,7 +107,7 @@ class Client {
     socket.on('close', () => this.settle?.reject(new Error('the server closed the connection')));
   }
 
-  /** Sends the request; resolves with the milliseconds until the answer was complete. */
+  /** Sends the request and resolves with the time in ms until the response was complete. */
   exchange(): Promise<number> {
     return new Promise((resolve, reject) => {
       this.settle = { resolve, reject };

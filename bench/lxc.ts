@@ -1,6 +1,9 @@
 /**
- * Containers: starts beside mount and `lxc-start` with the same configuration, creation beside mkfs, mount and tar by
- * hand, ten at once, and what a running one costs beside its own processes.
+ * Benchmarks containers. Measures:
+ * - start time, compared with mount and `lxc-start` using the same config
+ * - creation time, compared with running mkfs, mount and tar directly
+ * - creating and starting ten containers concurrently
+ * - the memory overhead of a running container, excluding its own processes
  */
 import { copyFile, mkdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,14 +30,20 @@ import { TaskEnds } from './lib/task-ends.ts';
 const startRounds = 15;
 const createRounds = 5;
 const crowd = 10;
-/** What the product may add to the raw start (ms), and how much longer than by hand a creation may take. */
+/**
+ * Maximum overhead over the raw start, in ms. `maxRatio` is the maximum creation time relative to the manual
+ * steps.
+ */
 const allowance = 60;
 const factor = 1.15;
-/** Megabytes that a running container may cost beside its processes. */
+/** Maximum memory overhead of a running container in MB, excluding its own processes. */
 const memoryLimit = 4;
-/** Pause before each measurement (ms): the worker that waits as a spare has to be ready again, as it is in real life. */
+/**
+ * Pause before each measurement, in ms. It lets the spare worker become ready again, as it would be in real
+ * use.
+ */
 const settle = 700;
-/** Seconds without a call before memory is read. */
+/** Idle time before memory is measured, in seconds. */
 const quiet = 10;
 const ids = [{ container: 0, host: 100_000, count: 65_536 }];
 
@@ -119,7 +128,10 @@ async function starts(
   };
 }
 
-/** Takes over the configuration that the product has made for LXC; `start` gives the time (ms) of mount and lxc-start. */
+/**
+ * Copies the LXC config that Ryokan generated. The returned `start` runs mount and lxc-start directly and
+ * returns the time in ms.
+ */
 async function learn({ node }: Bench, vmid: number): Promise<{ start: () => Promise<number> }> {
   const folder = join(node.dataDir, 'by-hand');
   const own = join(folder, String(vmid));
@@ -180,7 +192,10 @@ async function creations(bench: Bench): Promise<Measured> {
   };
 }
 
-/** With the owners that an unprivileged container has, as the product does. */
+/**
+ * Creates a root file system manually and returns the time in ms. Like Ryokan, it maps file owners for an
+ * unprivileged container.
+ */
 async function createByHand(node: TestNode, template: string): Promise<number> {
   const [image, root] = [join(node.dataDir, 'by-hand.raw'), join(node.dataDir, 'by-hand-root')];
   await mkdir(root, { recursive: true });
@@ -230,7 +245,7 @@ async function atOnce(bench: Bench): Promise<Measured[]> {
   ];
 }
 
-/** Bytes of the node's processes and of LXC's monitors. */
+/** Returns the memory used by the node's processes and the LXC monitors, in bytes. */
 async function costs({ node, admin, note }: Bench): Promise<number> {
   note(`memory: ${quiet} s of quiet`);
   await sleep(quiet * 1000);

@@ -1,7 +1,7 @@
 /**
- * `./ryokan bench`: the figures that the project promises, each measured beside the raw tool in the same run.
- * Prints a table, writes test-output/bench.json. A missed target is a result; only a figure that could not be measured
- * gives the exit code 1.
+ * Entry point of `./ryokan bench`. Measures the project's performance targets, each against the raw tool in
+ * the same run. Prints a table and writes test-output/bench.json. The exit code is 1 only if a benchmark
+ * fails to run, not if it misses a target.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -50,7 +50,7 @@ const benches: Readonly<Record<string, Bench>> = {
   scale,
 };
 
-/** Helper processes, see lib/children.ts. */
+/** Roles for helper processes. See lib/children.ts. */
 const roles: Readonly<Record<string, () => Role>> = {
   fastify: fastifyRole,
   load: loadRole,
@@ -90,7 +90,9 @@ async function main(args: string[]): Promise<number> {
   return absent.some((one) => one.failed) ? 1 : 0;
 }
 
-/** `./ryokan bench [NAME...]` and `--only NAME` choose; without, all. */
+/**
+ * Returns the benchmarks selected with `./ryokan bench [NAME...]` or `--only NAME`. Defaults to all of them.
+ */
 function chosen(args: string[]): string[] {
   const { values, positionals } = parseArgs({
     args,

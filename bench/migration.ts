@@ -1,7 +1,9 @@
 /**
- * A running guest moves to another node: on a shared storage beside QEMU's own `migrate`, and with a local disk beside
- * blockdev-mirror and `migrate` by hand. By hand, the second QEMU has the command line of the first, everything goes over TCP,
- * and the disk that is left over is removed: as a user would have to do it.
+ * Benchmarks live migration. With shared storage, the baseline is QEMU's `migrate`. With a local disk, it is
+ * blockdev-mirror followed by `migrate`.
+ *
+ * The baseline does what a user would have to do manually. It starts a second QEMU with the same command
+ * line, transfers everything over TCP and removes the leftover disk.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -33,13 +35,22 @@ import { TaskEnds } from './lib/task-ends.ts';
 const vmid = 100;
 const rounds = 5;
 const patience = 30_000;
-/** What the product may add to QEMU's own migration (ms), and how long an idle guest may stand still (ms). */
+/**
+ * Maximum overhead over QEMU's own migration, in ms. `maxDowntimeMs` is the maximum downtime of an idle
+ * guest.
+ */
 const allowance = 150;
 const longestPause = 50;
-/** GiB of the local disk, all of it written, and what the product may take of the time by hand. */
+/**
+ * Size of the fully written local disk, in GiB. `maxRatio` is the maximum migration time relative to the
+ * manual baseline.
+ */
 const gib = 1;
 const share = 1.15;
-/** Pause before each migration (ms): spare workers have to be ready again, as they are in real life. */
+/**
+ * Pause before each migration, in ms. It lets the spare workers become ready again, as they would be in real
+ * use.
+ */
 const settle = 1000;
 
 export async function migration({ note }: BenchContext): Promise<Measured[]> {
@@ -84,7 +95,7 @@ export async function migration({ note }: BenchContext): Promise<Measured[]> {
 interface Times {
   readonly ours: readonly number[];
   readonly raw: readonly number[];
-  /** Milliseconds for which the guest stood still, as QEMU reports it. */
+  /** Guest downtime of each migration in ms, as reported by QEMU. */
   readonly pauses: readonly number[];
 }
 
@@ -131,7 +142,10 @@ interface Bench {
   readonly note: (line: string) => void;
 }
 
-/** `encrypts`: by hand. The product does as the datacenter options say. */
+/**
+ * Measures Ryokan's migration and the manual baseline. `encrypts` applies only to the baseline, because
+ * Ryokan follows the datacenter options.
+ */
 async function compare({ first, admin, ends, note }: Bench, disk: string, encrypts: boolean): Promise<Times> {
   const guest = `/nodes/pve1/qemu/${vmid}`;
   const isLocal = disk.startsWith('local:');
@@ -158,7 +172,7 @@ async function compare({ first, admin, ends, note }: Bench, disk: string, encryp
   return { ours, raw, pauses };
 }
 
-/** What the log of the last migration says of the guest's pause (ms). */
+/** Returns the guest downtime in ms from the log of the last migration. */
 async function lastPause(admin: ApiSession): Promise<number> {
   const tasks = '/nodes/pve1/tasks';
   const [last] = await admin.get<{ upid: string }[]>(tasks, { typefilter: 'qmigrate', limit: 1 });
@@ -166,13 +180,16 @@ async function lastPause(admin: ApiSession): Promise<number> {
   return Number(/paused for (\d+) ms/.exec(log.map(({ t }) => t).join('\n'))?.[1]);
 }
 
-/** Every byte is data, so that holes make neither side faster. */
+/** Fills the whole disk with data, so neither side benefits from holes. */
 async function fill(path: string): Promise<void> {
   const commands = Array.from({ length: gib * 4 }, (_, i) => ['-c', `write -q -P ${i + 1} ${i * 256}M 256M`]);
   await run('qemu-io', ['-f', 'qcow2', ...commands.flat(), path], { timeout: 120_000 });
 }
 
-/** From the start of the second QEMU until the guest could go on there. The first one has the guest again afterwards. */
+/**
+ * Migrates manually and returns the time in ms from starting the second QEMU until the guest could resume
+ * there. The guest then continues in the first QEMU.
+ */
 async function byHand(node: ClusterNode, image: string | undefined, encrypts: boolean): Promise<number> {
   const runFolder = join(node.data, 'run/qemu');
   const pid = Number((readTextIfPresent(join(runFolder, `${vmid}.pid`)) ?? '').split(/\s/)[0]);
@@ -201,7 +218,7 @@ async function byHand(node: ClusterNode, image: string | undefined, encrypts: bo
     const port = await freePort(node.address);
     await target.execute('migrate-incoming', { uri: `tcp:${node.address}:${port}` });
     if (image !== undefined) await mirrorByHand(source, target, node.address, encrypts);
-    // As the product does without KVM.
+    // Without KVM, pause the guest first, as Ryokan does.
     if (!existsSync('/dev/kvm')) await source.execute('stop');
     const limits = { 'max-bandwidth': 2 ** 40, 'tls-creds': encrypts ? credentials : '' };
     await source.execute('migrate-set-parameters', limits);
@@ -213,7 +230,8 @@ async function byHand(node: ClusterNode, image: string | undefined, encrypts: bo
     target.close();
     await end(child);
     const left = performance.now();
-    // The old disk has to go; the copy is as large, and not needed any more.
+    // Include the time to remove the source disk. Remove the copy instead, which has the same size and is no
+    // longer needed.
     rmSync(copy, { force: true });
     return moved + performance.now() - left;
   } finally {
@@ -238,7 +256,7 @@ async function end(child: ChildProcess): Promise<void> {
 
 const keyIds = { memory: credentials, disks: credentialsFor('disks') };
 
-/** Gives both QEMU the same key, with the ciphers that the product chooses. */
+/** Configures both QEMU processes with the same key and the ciphers that Ryokan uses. */
 async function shareKey(source: QmpConnection, target: QmpConnection, paths: DataPaths): Promise<void> {
   writeKey(paths, vmid, newKey());
   const add = (qmp: QmpConnection, use: KeyUse) =>

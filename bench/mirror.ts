@@ -1,4 +1,7 @@
-/** Moving the disk of a running guest by the API, beside blockdev-mirror of the same disk driven by hand over QMP. */
+/**
+ * Benchmarks moving the disk of a running guest through the API against running blockdev-mirror on the same
+ * disk directly over QMP.
+ */
 import { chown, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -12,9 +15,9 @@ import { TaskEnds } from './lib/task-ends.ts';
 
 const vmid = 100;
 const rounds = 5;
-/** GiB of the disk, all of it written. */
+/** Size of the fully written disk, in GiB. */
 const gib = 2;
-/** What the product has to reach of the rate by hand. */
+/** Minimum throughput relative to the manual baseline. */
 const share = 0.9;
 
 export async function mirror({ note }: BenchContext): Promise<Measured[]> {
@@ -56,7 +59,7 @@ export async function mirror({ note }: BenchContext): Promise<Measured[]> {
   }
 }
 
-/** MiB a second. */
+/** Converts the duration of a disk copy to MiB/s. */
 const rate = (milliseconds: number): number => (gib * 1024 * 1000) / milliseconds;
 
 async function diskOf(node: TestNode, admin: ApiSession): Promise<string> {
@@ -67,13 +70,16 @@ async function diskOf(node: TestNode, admin: ApiSession): Promise<string> {
 const imagePath = (node: TestNode, volid: string): string =>
   join(node.dataDir, 'storage/images', volid.replace(/^local:/, ''));
 
-/** Every byte is data, so that holes make neither side faster. */
+/** Fills the whole disk with data, so neither side benefits from holes. */
 async function fill(path: string): Promise<void> {
   const commands = Array.from({ length: gib * 4 }, (_, i) => ['-c', `write -q -P ${i + 1} ${i * 256}M 256M`]);
   await run('qemu-io', ['-f', 'qcow2', ...commands.flat(), path], { timeout: 120_000 });
 }
 
-/** From the call to the end of the task; to the other format and, not counted, what was left is removed. */
+/**
+ * Moves the disk from qcow2 to raw and returns the time in ms from the API call to the end of the task.
+ * Cleanup of the previous round is not timed.
+ */
 async function timedMove(node: TestNode, admin: ApiSession, ends: TaskEnds): Promise<number> {
   await back(node, admin);
   await run('sync', []);
@@ -87,7 +93,7 @@ async function timedMove(node: TestNode, admin: ApiSession, ends: TaskEnds): Pro
   return end - begun;
 }
 
-/** A qcow2 image again, and nothing unused. */
+/** Undoes the previous move: deletes the unused disk and converts the disk back to qcow2. */
 async function back(node: TestNode, admin: ApiSession): Promise<void> {
   const path = `${node.path}/qemu/${vmid}`;
   const params = { disk: 'scsi0', storage: 'local', format: 'qcow2', delete: 1 };
@@ -97,7 +103,10 @@ async function back(node: TestNode, admin: ApiSession): Promise<void> {
   await admin.run('POST', `${path}/move_disk`, params, 300);
 }
 
-/** The disk, which is raw now, into a new raw image: from the making of the target until the job has ended. */
+/**
+ * Mirrors the disk (raw at this point) to a new raw image. Returns the time in ms from creating the target
+ * until the job has ended.
+ */
 async function timedByHand(node: TestNode, { uid, gid }: RawGuest): Promise<number> {
   const target = join(node.dataDir, 'storage/images', String(vmid), 'by-hand.raw');
   await run('sync', []);
@@ -135,7 +144,7 @@ async function timedByHand(node: TestNode, { uid, gid }: RawGuest): Promise<numb
   }
 }
 
-/** The drive's filter, which gets another name when the disk moves. */
+/** Returns the name of the drive's filter node, which changes when the disk is moved. */
 async function filterOf(qmp: QmpConnection): Promise<string> {
   const nodes = (await qmp.execute('query-named-block-nodes', { flat: true })) as { 'node-name': string }[];
   return nodes.find((node) => /^drive-scsi0(-\d+)?$/.test(node['node-name']))?.['node-name'] ?? '';

@@ -1,7 +1,9 @@
 /**
- * Traffic between two containers on one bridge with the firewall on, beside two namespaces on a bridge made by hand; and what 1,000
- * rules cost instead of 10. All of it in a network namespace of its own. The three take turns of a quarter of a second, so that whatever
- * else the machine does meanwhile meets them alike.
+ * Benchmarks traffic between two containers on one bridge with the firewall enabled. The baseline is two
+ * namespaces on a manually created bridge. Also measures the cost of 1,000 rules compared with 10.
+ *
+ * Everything runs in a separate network namespace. The three setups alternate in 250 ms turns, so other load
+ * on the machine affects them equally.
  */
 import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
@@ -14,7 +16,7 @@ import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 
 const rounds = 40;
-/** Milliseconds of one turn. */
+/** Duration of one turn, in ms. */
 const duration = 250;
 const port = 7000;
 const [fewRules, manyRules] = [10, 1000];
@@ -29,8 +31,9 @@ type Kind = keyof typeof kinds;
 const kindNames = Object.keys(kinds) as Kind[];
 
 /**
- * Arguments: role, address. The client reads a kind from each line of its input: it sends as fast as it can, or small messages one at a
- * time, and prints bytes or answers a second.
+ * Source of the traffic generator, which takes a role and an address as arguments. The client reads one
+ * traffic kind per line from stdin. It then either sends bulk data as fast as possible or exchanges small
+ * messages one at a time, and prints the bytes or round trips per second.
  */
 const traffic = `
 const net = require('node:net');
@@ -80,14 +83,19 @@ const client = async () => {
 role === 'server' ? server() : client();
 `;
 
-/** Two places in the network; `prefix` runs a program there. */
+/**
+ * Two network endpoints. `from` and `to` are command prefixes that run a program in the endpoint's namespace.
+ */
 interface Pair {
   readonly from: readonly string[];
   readonly to: readonly string[];
   readonly address: string;
 }
 
-/** Runs the traffic program in a place; each call of `ask` resolves with the next line that it prints. */
+/**
+ * Starts the traffic generator with the given command prefix. Each call to `ask` resolves with the next line
+ * of its output.
+ */
 function start(prefix: readonly string[], ...args: string[]) {
   const [program = '', ...rest] = [...prefix, process.execPath, '-e', traffic, ...args];
   const child = spawn(program, rest, { stdio: ['pipe', 'pipe', 'pipe'] });
@@ -148,7 +156,10 @@ export async function network({ note }: BenchContext): Promise<Measured[]> {
   }
 }
 
-/** `samples`: those of the bridge by hand, with few and with many rules. */
+/**
+ * Builds the figures from three sample lists: the manual bridge, the containers with few rules and the
+ * containers with many rules.
+ */
 function figures(kind: Kind, [raw = [], few = [], many = []]: readonly (readonly number[])[]): Measured[] {
   const { name, unit } = kinds[kind];
   const ratio = pairwise(few, raw, (a, b) => a / b);
@@ -198,7 +209,7 @@ async function containers(
     await admin.run('POST', `${node.path}/lxc/${vmid}/status/start`);
     const { pid } = await admin.get<{ pid: number }>(`${node.path}/lxc/${vmid}/status/current`);
     const place = ['--target', String(pid), '--net'];
-    // Busybox has no set-up of its own.
+    // The BusyBox template does not configure its own network.
     for (const words of [`address add ${addressOf(vmid)}/${prefix} dev eth0`, 'link set eth0 up'])
       await run('nsenter', [...place, 'ip', ...words.split(' ')]);
     places.push(['nsenter', ...place]);
@@ -207,7 +218,10 @@ async function containers(
   return { from, to, address: addressOf(vmids[1] ?? 0) };
 }
 
-/** A security group whose last rule lets the traffic through; new rules come first. */
+/**
+ * Creates a security group with `count` rules, of which only the last accepts the traffic. That rule is added
+ * first because new rules are inserted at the top.
+ */
 async function makeGroup(admin: ApiSession, count: number): Promise<string> {
   const path = '/cluster/firewall/groups';
   const group = `bench${count}`;

@@ -1,4 +1,7 @@
-/** Fifteen nodes and 3,000 defined guests on one machine: whether each node sees all of it in time, and what that costs. */
+/**
+ * Benchmarks 15 nodes with 3,000 defined guests on one machine. Measures how fresh each node's view of the
+ * cluster is and what that costs in memory, traffic and CPU.
+ */
 import { tmpdir, uptime } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster } from '@ryokan/admin/lab/lab-cluster.ts';
@@ -15,9 +18,9 @@ import { cpuSeconds, memoryOf } from './lib/processes.ts';
 
 const count = 15;
 const guests = 3000;
-/** Most seconds that a row may be old. */
+/** Maximum age of a row in the resource list, in seconds. */
 const wantedAge = 3;
-/** Seconds over which ages and traffic are measured. */
+/** Duration of the age and traffic measurement, in seconds. */
 const time = 30;
 
 interface Row {
@@ -87,20 +90,23 @@ const isComplete = (rows: readonly Row[]): boolean =>
   rows.filter(({ type, status }) => type === 'qemu' && status === 'stopped').length === guests &&
   rows.filter(({ type, status }) => type === 'node' && status === 'online').length === count;
 
-/** Nodes say how long their machine is up, and all are on this one: what is missing is the age of the row, in seconds. */
+/**
+ * Samples the age of the oldest node row, in seconds. All nodes run on this machine, so a row's age is the
+ * difference between the machine's current uptime and the uptime in the row.
+ */
 async function oldestRows(sessions: readonly ApiSession[]): Promise<number[]> {
   const ages: number[] = [];
   for (const end = performance.now() + time * 1000; performance.now() < end; await sleep(250)) {
     const session = sessions[ages.length % sessions.length] as ApiSession;
     const rows = await session.get<Row[]>('/cluster/resources', { type: 'node' });
     const now = uptime();
-    // They say whole seconds, so up to one of them is rounding.
+    // Uptimes are reported in whole seconds, so subtract the average rounding error.
     ages.push(Math.max(...rows.map((row) => now - (row.uptime ?? 0) - 0.5)));
   }
   return ages;
 }
 
-/** Bytes that each node has sent, as the lab's switch counts them. */
+/** Returns the number of bytes that each node has sent, as counted by the lab's switch. */
 async function sent(folder: string): Promise<Map<string, number>> {
   const links = JSON.parse(await new Machine('switch', folder).ip('-json', '-statistics', 'link')) as {
     readonly ifname: string;

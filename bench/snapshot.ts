@@ -1,6 +1,7 @@
 /**
- * A snapshot without memory of a running guest: how long its QEMU answers nobody meanwhile, which is the longest that the
- * guest's own I/O can stand still; beside the same command by hand over QMP.
+ * Benchmarks a snapshot (without memory) of a running guest. Measures how long QEMU is unresponsive, which is
+ * an upper bound for how long the guest's I/O can stall. The baseline is the same command sent directly over
+ * QMP.
  */
 
 import { join } from 'node:path';
@@ -13,9 +14,9 @@ import { TaskEnds } from './lib/task-ends.ts';
 
 const vmid = 100;
 const rounds = 7;
-/** GiB of the disk that are data: the more of them, the larger are the tables that a snapshot writes. */
+/** Amount of data written to the disk, in GiB. More data means larger tables for the snapshot to write. */
 const written = 2;
-/** The longest pause (ms). */
+/** Maximum allowed stall, in ms. */
 const longest = 100;
 
 export async function snapshot({ note }: BenchContext): Promise<Measured[]> {
@@ -67,7 +68,10 @@ async function fill(path: string): Promise<void> {
   await run('qemu-io', ['-f', 'qcow2', ...commands.flat(), path], { timeout: 120_000 });
 }
 
-/** The longest time (ms) between two answers of QEMU while `work` goes on, asked by the daemon's connection. */
+/**
+ * Polls QEMU through the daemon's connection while `work` runs. Returns the longest gap between two
+ * responses, in ms.
+ */
 async function standstill(node: TestNode, admin: ApiSession, work: () => unknown): Promise<number> {
   let over = false;
   const working = Promise.resolve(work()).finally(() => {

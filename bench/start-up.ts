@@ -1,4 +1,7 @@
-/** `./ryokan up --detach` until the node serves, beside the start of Node.js with nothing to do. */
+/**
+ * Benchmarks the time from `./ryokan up --detach` until the node serves requests. The baseline is starting
+ * Node.js with an empty script.
+ */
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { startNode } from '../test/support/node/node.ts';
 import { asRatio, type BenchContext, type Measured, spread } from './lib/figure.ts';
@@ -41,7 +44,7 @@ export async function startUp({ note }: BenchContext): Promise<Measured[]> {
   ];
 }
 
-/** How many of `total` fall on part `part` (from 1) of `parts`. */
+/** Splits `total` evenly into `parts` and returns the size of the given part (1-based). */
 const share = (total: number, parts: number, part: number): number =>
   Math.floor((total * part) / parts) - Math.floor((total * (part - 1)) / parts);
 

@@ -1,4 +1,7 @@
-/** Volumes copied between storages, long lists, and uploads, each beside the plain tool. */
+/**
+ * Benchmarks volume copies between storages, listing many volumes, and uploads. Copies and uploads are
+ * compared with the raw tools.
+ */
 import { createWriteStream } from 'node:fs';
 import { copyFile, mkdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:https';
@@ -157,7 +160,7 @@ async function uploaded(node: TestNode, admin: ApiSession): Promise<Measured[]> 
   ];
 }
 
-/** The peak of the daemon's child that receives uploads, in MB. */
+/** Returns the peak memory usage in MB of the gateway, the daemon's child process that receives uploads. */
 async function gatewayMemory(node: TestNode): Promise<number> {
   const daemon = await node.daemonPid();
   const children = (await readFile(`/proc/${daemon}/task/${daemon}/children`, 'utf8')).trim().split(' ');

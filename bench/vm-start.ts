@@ -1,6 +1,6 @@
 /**
- * Starting a VM: from the API call until QEMU answers commands, beside the same QEMU with the same command line started
- * by hand, from exec until it answers.
+ * Benchmarks a VM start, from the API call until QEMU responds to commands. The baseline starts QEMU directly
+ * with the same command line and measures from exec until it responds.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,12 +16,14 @@ import { learnCommandLine, type RawGuest } from './lib/raw-guest.ts';
 const rounds = 15;
 const vmid = 100;
 const patience = 30_000;
-/** What the product may add to the raw start (ms). */
+/** Maximum overhead over the raw start, in ms. */
 const allowance = 40;
-/** Pause before each start (ms): the worker that waits as a spare has to be ready again, as it is in real life. */
+/**
+ * Pause before each start, in ms. It lets the spare worker become ready again, as it would be in real use.
+ */
 const settle = 700;
 
-/** Everything that an ordinary guest has and that needs nothing of the host. */
+/** Config of a typical guest, limited to devices that need no setup on the host. */
 const guest = {
   vmid,
   name: 'bench',
@@ -37,7 +39,10 @@ const guest = {
 };
 
 interface Started {
-  /** Milliseconds from the call to each event. */
+  /**
+   * Time from the API call to the response, in ms. The fields below are measured from the same starting
+   * point.
+   */
   readonly answered: number;
   readonly listed: number;
   readonly ready: number;
@@ -81,13 +86,14 @@ function figures(ours: readonly Started[], byHand: readonly number[]): Measured[
       name: 'call to task seen in the list',
       unit: 'ms',
       ours: spread(listed),
-      // timedStart asks for the list once, straight after the answer, and throws when the task is not in it.
+      // Always met, because `timedStart` fetches the task list right after the response and throws if the
+      // task is missing.
       target: { text: 'at once: first list after the answer', met: true },
     },
   ];
 }
 
-/** Starts the guest once by the API, and takes from its process what it takes to start it by hand. */
+/** Starts the guest once through the API and captures its command line and user for the raw start. */
 async function learn(node: TestNode, admin: ApiSession): Promise<RawGuest> {
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
   const raw = await learnCommandLine(node, vmid);

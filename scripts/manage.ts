@@ -1,4 +1,7 @@
-/** `./ryokan <command>`: everything that may need Node.js. The shell script beside package.json starts it. */
+/**
+ * Entry point for all `./ryokan <command>` commands that need Node.js. It is started by the shell script next
+ * to package.json.
+ */
 
 import { down } from '@ryokan/admin/commands/down.ts';
 import { ha } from '@ryokan/admin/commands/ha-simulate.ts';
@@ -16,7 +19,7 @@ import { check } from './check/check.ts';
 import { writeGenerated } from './generate/generated-files.ts';
 import { runBench, runTests } from './test/run-tests.ts';
 
-/** Commands with their functions; each returns the exit code. */
+/** Command handlers by name. Each returns the exit code. */
 const commands: Readonly<Record<string, (args: string[]) => Promise<number> | number>> = {
   up,
   down,

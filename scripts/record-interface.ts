@@ -1,8 +1,10 @@
 /**
- * Prints the interface of a checkout (scripts/check/interface/picture.ts). To keep that of a release, run this in its checkout:
+ * Prints a snapshot of the checkout's interface (scripts/check/interface/picture.ts). To record the interface
+ * of a release, run these commands in its checkout:
  *
- *     node_modules/.bin/esbuild scripts/record-interface.ts --bundle --platform=node --format=esm \
- *       --outfile=dist/scripts/record.js && node dist/scripts/record.js >interface.json
+ *   npx esbuild scripts/record-interface.ts --bundle --platform=node --format=esm
+ * --outfile=dist/scripts/record.js
+ *   node dist/scripts/record.js >interface.json
  */
 import { currentInterface } from './check/interface/current.ts';
 

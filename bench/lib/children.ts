@@ -1,13 +1,16 @@
-/** Helper processes of the bench: this same program, started again in another role and spoken to over IPC. */
+/**
+ * Helper processes for the benchmarks. Each helper is a fork of this program that runs in a given role and is
+ * controlled over IPC.
+ */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 
 export const childFlag = '--child';
 
-/** A role answers every message it gets with one message. */
+/** Message handler of a helper process. It sends exactly one reply per message. */
 export type Role = (message: unknown) => Promise<unknown>;
 
-/** Runs in the helper process until its parent closes the channel. */
+/** Handles messages in the helper process until the parent closes the IPC channel. */
 export function serveRole(role: Role): void {
   process.on('message', (message) => {
     role(message).then(
@@ -21,14 +24,17 @@ export function serveRole(role: Role): void {
 export class Helper {
   readonly #child: ChildProcess;
 
-  /** `prefix`: program and arguments that start it elsewhere, such as in the network of another machine. */
+  /**
+   * Starts a helper. `prefix` is an optional wrapper command, for example to run it in the network namespace
+   * of another machine.
+   */
   constructor(role: string, prefix: readonly string[] = []) {
     const [execPath = '', ...execArgv] = [...prefix, process.execPath];
     this.#child = fork(process.argv[1] ?? '', [childFlag, role], {
       execPath,
       execArgv,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      // Lists of thousands of latencies.
+      // Replies contain arrays of thousands of latencies.
       serialization: 'advanced',
     });
   }
@@ -37,7 +43,7 @@ export class Helper {
     return this.#child.pid ?? 0;
   }
 
-  /** One question at a time. */
+  /** Sends a message and waits for the reply. Only one request may be in flight at a time. */
   async ask<T>(message: object): Promise<T> {
     const ended = new AbortController();
     const onExit = () => ended.abort(new Error('a helper process of the bench ended'));

@@ -1,4 +1,4 @@
-/** Many defined guests in a running cluster, spread over its nodes. */
+/** Defines many guests in a running cluster, distributed across its nodes. */
 import { join } from 'node:path';
 import { clusterTls } from '@ryokan/server/cluster/pki/cluster-certificates.ts';
 import { openConfigStore } from '@ryokan/server/config-store/config-store.ts';
@@ -6,17 +6,23 @@ import { dataPaths } from '@ryokan/server/host/paths.ts';
 import type { Role } from './children.ts';
 import { configOf, firstVmid } from './guests.ts';
 
-/** Of one transaction: a guest has two documents, and etcd takes 64. */
+/**
+ * Number of guests per transaction. Each guest has two documents, and an etcd transaction can hold 64
+ * documents.
+ */
 const batchSize = 30;
 
 export interface ClusterGuests {
-  /** Of the node through whose store they are written, as its own processes do. */
+  /**
+   * Data directory of the node whose config store is used for the writes, in the same way as by the node's
+   * own processes.
+   */
   readonly dataDir: string;
   readonly nodes: readonly string[];
   readonly count: number;
 }
 
-/** For nodes whose network this process is not in. */
+/** Helper role for defining guests on nodes that are in a different network namespace than this process. */
 export const guestsRole = (): Role => (message) => defineClusterGuests(message as ClusterGuests);
 
 export async function defineClusterGuests({ dataDir, nodes, count }: ClusterGuests): Promise<void> {

@@ -1,6 +1,9 @@
-/** What a bench gives: figures of the product, beside those of the raw tool where there is one. */
+/**
+ * Types and statistics for benchmark results. Each figure has Ryokan's measurement and, where one exists, the
+ * baseline from the raw tool.
+ */
 
-/** Middle and ends of several measurements of the same thing, or of a single one (`count` 1). */
+/** Median, minimum and maximum of repeated measurements. `count` is 1 for a single measurement. */
 export interface Spread {
   readonly median: number;
   readonly min: number;
@@ -9,39 +12,41 @@ export interface Spread {
 }
 
 export interface Target {
-  /** The promise in words: `at most 40 ms on top`. */
+  /** Human-readable target, such as `at most 40 ms on top`. */
   readonly text: string;
   readonly met: boolean;
 }
 
 export interface Figure {
-  /** Name of the bench that measured it, as in `--only NAME`. */
+  /** Name of the benchmark that produced the figure, as used in `--only NAME`. */
   readonly bench: string;
   readonly name: string;
-  /** `ms`, `MB`, `1/s`, … */
+  /** Unit, such as `ms`, `MB` or `1/s`. */
   readonly unit: string;
   readonly ours: Spread;
-  /** The same done by the raw tool, in the same run. */
+  /** Baseline measured with the raw tool in the same run. */
   readonly raw?: Spread;
-  /** How the two compare: `×1.20`, `+31 ms`. */
+  /** Comparison with the baseline, such as `×1.20` or `+31 ms`. */
   readonly comparison?: string;
   readonly target?: Target;
 }
 
-/** A figure before its bench is known. */
+/** A figure without the name of its benchmark. */
 export type Measured = Omit<Figure, 'bench'>;
 
 export interface BenchContext {
-  /** Says on stderr what is going on. */
+  /** Prints a progress message to stderr. */
   readonly note: (line: string) => void;
 }
 
-/** A figure that this machine cannot give; the message is the reason. */
+/** Thrown when a benchmark cannot run on this machine. The message gives the reason. */
 export class CannotMeasure extends Error {}
 
 export type Bench = (context: BenchContext) => Promise<Measured[]>;
 
-/** Throws for an empty list: a bench without a measurement has failed. */
+/**
+ * Summarizes measurements. Throws if the list is empty, because a benchmark without measurements has failed.
+ */
 export function spread(values: readonly number[]): Spread {
   const sorted = [...values].sort((a, b) => a - b);
   const [min] = sorted;
@@ -52,7 +57,7 @@ export function spread(values: readonly number[]): Spread {
 
 export const single = (value: number): Spread => spread([value]);
 
-/** The value below which the share `q` (0..1) of the sorted values lies, by linear interpolation. */
+/** Returns the quantile `q` (0 to 1) of the sorted values, using linear interpolation. */
 export function quantile(sorted: readonly number[], q: number): number {
   const at = (sorted.length - 1) * q;
   const low = sorted[Math.floor(at)];
@@ -62,8 +67,8 @@ export function quantile(sorted: readonly number[], q: number): number {
 }
 
 /**
- * Median of `combine(ours, raw)` over the rounds. Both of a round ran one after the other, so that a machine that is
- * slow for a while is slow for both.
+ * Returns the median of `combine(ours, raw)` across rounds. The two measurements of a round run back to back,
+ * so a temporary slowdown of the machine affects both.
  */
 export function pairwise(
   ours: readonly number[],

@@ -1,4 +1,4 @@
-/** Many defined guests at once: their documents go straight into the config store of a node that does not run. */
+/** Defines many guests at once by writing their configs directly to the config store of a stopped node. */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
@@ -8,7 +8,10 @@ export const firstVmid = 1000;
 
 const roles = ['web', 'db', 'mail', 'build', 'cache', 'desk'];
 
-/** What the wizard of the Web UI writes for an ordinary Linux server, about 450 bytes. */
+/**
+ * Returns a config of about 450 bytes, like the one that the Web UI wizard creates for a typical Linux
+ * server.
+ */
 export function configOf(vmid: number): string {
   const role = roles[vmid % roles.length];
   const mac = `BC:24:11:${[16, 8, 0].map((shift) => ((vmid >> shift) & 255).toString(16).padStart(2, '0').toUpperCase()).join(':')}`;
@@ -37,7 +40,7 @@ export function configOf(vmid: number): string {
     .join('');
 }
 
-/** Defines guests with VMIDs from `firstVmid` on. The node must be down. */
+/** Defines guests with VMIDs starting at `firstVmid`. The node must be stopped. */
 export async function defineGuests(
   dataDir: string,
   node: string,
@@ -57,7 +60,7 @@ export async function defineGuests(
   }
 }
 
-/** A running node with defined guests. The caller stops it. */
+/** Starts a node with `count` defined guests. The caller must stop the node. */
 export async function nodeWithGuests(count: number, text?: (vmid: number) => string): Promise<TestNode> {
   const node = await startNode({ name: 'bench' });
   if (count === 0) return node;

@@ -1,4 +1,4 @@
-/** What the figures were measured on. */
+/** Describes the machine that the benchmarks ran on. */
 import { readFileSync } from 'node:fs';
 import { availableParallelism, loadavg, release, totalmem } from 'node:os';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -6,12 +6,15 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 export interface Machine {
   readonly processor: string;
   readonly cores: number;
-  /** MiB. */
+  /** Total memory in MiB. */
   readonly memory: number;
   readonly kernel: string;
   readonly node: string;
   readonly qemu: string;
-  /** Load average over one minute before the first bench: on a busy machine only the comparisons count. */
+  /**
+   * One-minute load average before the first benchmark. On a busy machine, only the relative results are
+   * meaningful.
+   */
   readonly load: number;
 }
 

@@ -1,9 +1,12 @@
-/** The processes of a running node, what they hold in memory and what they compute. */
+/** Finds the processes of a running node and measures their memory and CPU usage. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { commandLine, processStat, ticksPerSecond } from '@ryokan/server/host/process/procfs.ts';
 
-/** Daemon, gateway and workers; not the guests, which are no part of the cost of Ryokan itself. */
+/**
+ * Returns the PIDs of the daemon, the gateway and the workers. Guests are excluded because they are not part
+ * of Ryokan's own overhead.
+ */
 export function nodeProcesses(daemon: number): number[] {
   const children = readdirSync('/proc')
     .map(Number)
@@ -13,13 +16,13 @@ export function nodeProcesses(daemon: number): number[] {
 }
 
 export interface Memory {
-  /** Sum of what is resident in each process: a page that three processes share counts three times. */
+  /** Sum of the resident set sizes (RSS). A page shared by three processes counts three times. */
   readonly resident: number;
-  /** Sum of the proportional shares: a page that three processes share counts once. */
+  /** Sum of the proportional set sizes (PSS). A page shared by three processes counts once. */
   readonly proportional: number;
 }
 
-/** In bytes. */
+/** Returns the total memory usage of the processes in bytes. */
 export function memoryOf(pids: readonly number[]): Memory {
   const sum = (file: string, field: string) =>
     pids.reduce((total, pid) => total + kibibytes(`/proc/${pid}/${file}`, field) * 1024, 0);
@@ -32,7 +35,7 @@ function kibibytes(file: string, field: string): number {
   return Number(match[1]);
 }
 
-/** Seconds of CPU time that the processes have used so far. */
+/** Returns the total CPU time that the processes have used so far, in seconds. */
 export function cpuSeconds(pids: readonly number[]): number {
   const ticks = pids
     .map((pid) => processStat(pid))
@@ -40,7 +43,10 @@ export function cpuSeconds(pids: readonly number[]): number {
   return ticks / ticksPerSecond;
 }
 
-/** Watches the processes that `parent` starts under a name, until `stop` gives the most memory that one of them had (bytes). */
+/**
+ * Polls the child processes of `parent` that have the given name. `stop` returns the highest peak memory
+ * usage among them, in bytes.
+ */
 export function highestMemory(parent: number, name: string): { stop(): number } {
   let highest = 0;
   const look = () => {
@@ -59,7 +65,7 @@ export function highestMemory(parent: number, name: string): { stop(): number } 
   };
 }
 
-/** '' for a process that has ended. */
+/** Returns the contents of /proc/PID/status, or an empty string if the process has exited. */
 function statusOf(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/status`, 'utf8');

@@ -1,15 +1,15 @@
-/** The moment at which a guest can be controlled: measured by a client of its QMP socket. */
+/** Measures when a guest becomes controllable by connecting to its QMP socket. */
 import { type FSWatcher, watch } from 'node:fs';
 import { createConnection } from 'node:net';
 import { basename, dirname } from 'node:path';
 
-/** Milliseconds between attempts while the socket exists and does not answer. */
+/** Retry interval while the socket exists but does not respond, in ms. */
 const retry = 1;
 
 /**
- * Starts to watch for the socket `path` and resolves with the time (performance.now) at which QEMU has answered its
- * first command. A QMP socket serves one client at a time: when the product is connected, this is after its own
- * commands. Rejects after `timeout` ms.
+ * Waits for the socket at `path` and resolves with the `performance.now()` time at which QEMU responded to
+ * the first command. A QMP socket serves one client at a time, so if Ryokan connects first, the time includes
+ * Ryokan's own commands. Rejects after `timeout` ms.
  */
 export function whenQmpAnswers(path: string, timeout: number): Promise<number> {
   return new Promise((resolve, reject) => {
@@ -33,7 +33,8 @@ export function whenQmpAnswers(path: string, timeout: number): Promise<number> {
         },
         (error: NodeJS.ErrnoException) => {
           attempting = false;
-          // Bound, but not listening yet. While it is missing, the watcher tells.
+          // The socket is bound but not listening yet, so retry. If it does not exist yet, the directory
+          // watcher triggers the next attempt.
           if (error.code !== 'ENOENT') setTimeout(attempt, retry);
         },
       );

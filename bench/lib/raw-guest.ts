@@ -1,4 +1,7 @@
-/** What it takes to start a guest by hand: learnt from the process that the product has started. */
+/**
+ * Captures the command line and user of a QEMU process started by Ryokan, so that a benchmark can start the
+ * same guest directly.
+ */
 import { readFile } from 'node:fs/promises';
 import { commandLine } from '@ryokan/server/host/process/procfs.ts';
 import type { TestNode } from '../../test/support/node/node.ts';
@@ -10,14 +13,14 @@ export interface RawGuest {
   readonly gid: number;
 }
 
-/** Of a running guest. */
+/** Returns the command line and user of a running guest. */
 export async function learnCommandLine(node: TestNode, vmid: number): Promise<RawGuest> {
   const pid = await node.guestPid(vmid);
   if (pid === undefined) throw new Error('the guest has no pid file');
   return commandOf(pid);
 }
 
-/** Of a running QEMU. */
+/** Returns the command line and user of the QEMU process with this PID. */
 export async function commandOf(pid: number): Promise<RawGuest> {
   const [program = '', ...args] = commandLine(pid);
   const status = await readFile(`/proc/${pid}/status`, 'utf8');

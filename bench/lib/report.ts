@@ -1,17 +1,17 @@
-/** The table on the terminal and the same figures as JSON. */
+/** Formats benchmark results for the terminal table and the JSON report. */
 import type { Figure, Spread } from './figure.ts';
 
-/** A bench that gave no figures, and why. */
+/** A benchmark that produced no figures, with the reason. */
 export interface Absent {
   readonly bench: string;
   readonly reason: string;
-  /** It should have worked. */
+  /** True if the benchmark failed, false if it cannot run on this machine. */
   readonly failed: boolean;
 }
 
 const titles = ['', 'Ryokan', 'raw tool', 'compared', 'target', ''] as const;
 
-/** Lines of the table: benches as headings, one row a figure. */
+/** Returns the lines of the result table, with a heading per benchmark and a row per figure. */
 export function tableOf(figures: readonly Figure[]): string[] {
   const rows = figures.map(rowOf);
   const widths = titles.map((title, i) =>
@@ -38,13 +38,13 @@ function rowOf({ name, unit, ours, raw, comparison, target }: Figure): string[] 
   ];
 }
 
-/** `31 (28–44) ms`; without the ends when there is only one measurement. */
+/** Formats a spread as `31 (28–44) ms`. The range is omitted for a single measurement. */
 function spreadText({ median, min, max, count }: Spread, unit: string): string {
   const ends = count > 1 ? ` (${numberText(min)}–${numberText(max)})` : '';
   return `${numberText(median)}${ends} ${unit}`;
 }
 
-/** Three digits that count. */
+/** Formats a number with about three significant digits. */
 function numberText(value: number): string {
   const size = Math.abs(value);
   return value.toFixed(size >= 100 ? 0 : size >= 10 ? 1 : 2);

@@ -1,16 +1,18 @@
-/** The moments at which tasks end, told by the node's event stream: asking again and again would be part of the figure. */
+/**
+ * Records task completion times from the node's event stream, because polling would distort the measurements.
+ */
 import { request } from 'node:https';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
 
 interface TaskEvent {
   readonly upid?: string;
-  /** With `status`, how it ended, once it has. */
+  /** Set, together with `status`, once the task has finished. */
   readonly endtime?: number;
   readonly status?: string;
 }
 
 interface End {
-  /** performance.now() when the event arrived. */
+  /** Value of `performance.now()` when the event arrived. */
   readonly at: number;
   readonly status: string;
 }
@@ -25,7 +27,10 @@ export class TaskEnds {
     this.#session = session;
   }
 
-  /** Resolves when the stream has begun: no later end is missed. */
+  /**
+   * Subscribes to the event stream. Resolves once the subscription is active, so no later task completion is
+   * missed.
+   */
   static async open(session: ApiSession, url: string): Promise<TaskEnds> {
     const ends = new TaskEnds(session);
     await new Promise<void>((resolve, reject) => {
@@ -50,7 +55,10 @@ export class TaskEnds {
     return ends;
   }
 
-  /** Calls a method that starts a task; resolves with the time of the task's end, rejects unless that is OK. */
+  /**
+   * Calls an API method that starts a task and resolves with the time at which the task finished. Rejects
+   * unless the task status is OK.
+   */
   async run(
     verb: 'POST' | 'PUT',
     path: string,

@@ -1,6 +1,6 @@
 /**
- * Builds the client: one minified CommonJS file (8 ms quicker to start than an ES module), the YAML writer beside it,
- * and the two manifests made from the method registry.
+ * Builds the CLI as one minified CommonJS file, which starts 8 ms faster than an ES module. Also emits the
+ * YAML writer as a separate file and generates two manifests from the method registry.
  */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -8,10 +8,10 @@ import type { BuildOptions, Plugin } from 'esbuild';
 import type { BuiltManifest } from './src/manifest-build.ts';
 
 export interface CliBuild {
-  /** The folder packages/cli. */
+  /** Path of packages/cli. */
   readonly folder: string;
   readonly outdir: string;
-  /** The product's version. */
+  /** Ryokan version. */
   readonly version: string;
 }
 
@@ -24,7 +24,10 @@ const common = {
   write: false,
 } as const satisfies BuildOptions;
 
-/** Writes cli.cjs, cli-yaml.cjs, cli-manifest.json and cli-help.json, each complete at once. Throws esbuild's errors. */
+/**
+ * Writes cli.cjs, cli-yaml.cjs, cli-manifest.json and cli-help.json, each atomically. Errors from esbuild
+ * propagate to the caller.
+ */
 export async function buildCli(request: CliBuild): Promise<void> {
   const { outdir } = request;
   const [programs, { manifest, help }] = await Promise.all([bundlePrograms(request), readRegistry(request)]);
@@ -43,16 +46,16 @@ async function bundlePrograms({ folder, outdir }: CliBuild) {
     outExtension: { '.js': '.cjs' },
     minify: true,
     format: 'cjs',
-    // import() becomes require(): Node.js need not set up its loader of ES modules.
+    // Compile `import()` to `require()`, so that Node.js does not have to initialize its ES module loader.
     supported: { 'dynamic-import': false },
-    // bin/ links to it under the names of the commands.
+    // The file must be executable because bin/ contains a symlink to it for each command name.
     banner: { js: '#!/usr/bin/env node' },
     plugins: [separateYaml],
   });
   return outputFiles;
 }
 
-/** Runs the registry as it is now, without leaving a file behind. */
+/** Bundles and evaluates the current method registry in memory, without writing a file. */
 async function readRegistry({ folder, version }: CliBuild): Promise<BuiltManifest> {
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
@@ -67,7 +70,7 @@ async function readRegistry({ folder, version }: CliBuild): Promise<BuiltManifes
   return registryManifest(version);
 }
 
-/** Leaves the YAML writer out of the program that starts. */
+/** Keeps the YAML writer out of the main bundle, so that it is not loaded at startup. */
 const separateYaml: Plugin = {
   name: 'separate-yaml',
   setup: (build) => {
@@ -77,7 +80,7 @@ const separateYaml: Plugin = {
   },
 };
 
-/** A shell may start the program at any moment: never half a file. */
+/** Writes a file atomically, because a shell may run the CLI at any time during a build. */
 function writeWhole(path: string, content: string | Uint8Array, mode = 0o644): void {
   const temporary = join(dirname(path), `.${basename(path)}.${process.pid}`);
   writeFileSync(temporary, content, { mode });

@@ -1,4 +1,7 @@
-/** Builds dist/: the server's processes and the client with esbuild, the Web UI with vite. Skips what is up to date. */
+/**
+ * Builds dist/, using esbuild for the server processes and the CLI, and vite for the Web UI. Skips parts that
+ * are up to date.
+ */
 import { createHash } from 'node:crypto';
 import {
   existsSync,
@@ -17,7 +20,7 @@ import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import type { BuildOptions } from 'esbuild';
 import { buildCli } from '../../packages/cli/build.ts';
 
-/** Programs of dist/ and where they start. */
+/** Programs in dist/ and their entry points. */
 const programs = {
   daemon: 'packages/server/src/bin/daemon.ts',
   gateway: 'packages/server/src/bin/gateway.ts',
@@ -31,9 +34,12 @@ const programs = {
   heartbeat: 'packages/server/src/bin/heartbeat.ts',
 } as const;
 
-/** What these import only when it is needed stands in files of its own, so that no memory holds it until then. */
+/**
+ * These programs are built with code splitting, so that lazily imported modules use no memory until they are
+ * needed.
+ */
 const partedPrograms = ['daemon', 'worker', 'network-storage', 'config-files'] as const;
-/** These run where nothing else of dist/ can be read. */
+/** These programs are built as single files, because they cannot read the rest of dist/ at run time. */
 const wholePrograms = [
   'gateway',
   'import-parser',
@@ -42,10 +48,10 @@ const wholePrograms = [
   'network-trial',
   'heartbeat',
 ] as const;
-/** For so long (ms) parts of older builds are kept. */
+/** How long chunks from older builds are kept. */
 const partsHold = 86_400_000;
 
-/** What decides the content of each part of dist/. */
+/** Inputs that determine the content of each part of dist/. */
 const serverSources = ['packages/api/src', 'packages/server/src', 'package-lock.json'];
 const cliSources = ['packages/api/src', 'packages/cli/src', 'packages/cli/build.ts', 'package-lock.json'];
 const webSources = [
@@ -58,10 +64,10 @@ const webSources = [
 ];
 const guardSources = ['packages/guard'];
 
-/** Native modules, and esbuild itself, are loaded from node_modules at run time; all else is bundled. */
+/** Native modules and esbuild itself are loaded from node_modules at run time. Everything else is bundled. */
 const external = ['@photostructure/sqlite', '@lydell/node-pty', 'koffi', 'esbuild'];
 
-/** Packages in CommonJS call `require` and `__dirname`, which ES modules do not have. */
+/** CommonJS packages use `require` and `__dirname`, which ES modules do not define. */
 const commonJsBanner = [
   "import { createRequire as ryokanCreateRequire } from 'node:module';",
   "import { dirname as ryokanDirname } from 'node:path';",
@@ -74,7 +80,7 @@ const commonJsBanner = [
 export interface BuildRequest {
   /** Builds even when nothing changed. */
   readonly force?: boolean;
-  /** Resolves when the Debian packages are there: the guard needs a compiler. */
+  /** Resolves when the Debian packages are installed. Building the guard requires their compiler. */
   readonly packages?: Promise<unknown>;
 }
 
@@ -101,7 +107,7 @@ export async function build(request: BuildRequest = {}): Promise<string[]> {
   return built.flat();
 }
 
-/** A hash over names and contents: times of files say nothing after a checkout. */
+/** Hashes file names and contents, because modification times are meaningless after a checkout. */
 export function fingerprint(paths: readonly string[], root = projectRoot): string {
   const hash = createHash('sha256');
   for (const path of paths.flatMap((one) => filesBelow(join(root, one))).sort()) {
@@ -113,7 +119,10 @@ export function fingerprint(paths: readonly string[], root = projectRoot): strin
   return hash.digest('hex');
 }
 
-/** All files at or below a path; none when it is missing. Tests are left out unless asked for. */
+/**
+ * Returns all files at or below a path, or none if it does not exist. Test files are excluded unless `tests`
+ * is set.
+ */
 export function filesBelow(path: string, options: { tests?: boolean } = {}): string[] {
   if (!existsSync(path)) return [];
   if (statSync(path).isFile()) return [path];
@@ -130,7 +139,10 @@ async function buildPrograms(): Promise<void> {
   removeOldParts(dist, new Set(parts));
 }
 
-/** A running node may still load parts of the build that it started from: they go a day later. */
+/**
+ * Removes chunks of older builds after a day. A running node may still load chunks of the build that it
+ * started from.
+ */
 function removeOldParts(dist: string, present: ReadonlySet<string>): void {
   for (const path of readdirSync(dist).map((name) => join(dist, name))) {
     if (!/^part-\w+\.js$/.test(basename(path)) || present.has(path)) continue;
@@ -139,8 +151,8 @@ function removeOldParts(dist: string, present: ReadonlySet<string>): void {
 }
 
 /**
- * Bundles programs for Node.js; gives the paths. Files appear complete: a running node may start a worker from the old
- * ones.
+ * Bundles programs for Node.js and returns the output paths. Files are replaced atomically, because a running
+ * node may start a worker at any time.
  */
 export async function bundle(
   entries: Array<{ in: string; out: string }>,
@@ -158,7 +170,8 @@ export async function bundle(
     external,
     banner: { js: commonJsBanner },
     legalComments: 'none',
-    // V8 keeps the text of a program in memory; short lines keep the positions in stack traces useful.
+    // Minify because V8 keeps the source text in memory. Limit the line length to keep positions in stack
+    // traces useful.
     minifyWhitespace: true,
     lineLimit: 160,
     absWorkingDir: projectRoot,
@@ -177,13 +190,13 @@ export async function bundle(
 }
 
 /**
- * V8 keeps a program's text in memory, with two bytes for each character once a single one is beyond Latin-1. esbuild escapes them
- * everywhere but in tagged templates.
+ * V8 keeps the source text in memory and uses two bytes per character if any character is outside Latin-1.
+ * esbuild escapes such characters everywhere except in tagged templates.
  */
 const escapeToAscii = (text: string): string =>
   text.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
-/** Throws esbuild's messages as a person reads them. */
+/** Throws an error with esbuild's messages in human-readable form. */
 async function describeFailure(error: unknown): Promise<never> {
   const { formatMessages } = await import('esbuild');
   const messages = error instanceof Error && 'errors' in error ? error.errors : [];
@@ -191,7 +204,9 @@ async function describeFailure(error: unknown): Promise<never> {
   throw new Problem(`the sources do not build:\n${texts.join('')}${texts.length ? '' : String(error)}`);
 }
 
-/** Static, so that no file has to be read when everything else stands still. */
+/**
+ * Links the guard statically, so that it does not have to read any file while the rest of the system hangs.
+ */
 async function buildGuard(packages: Promise<unknown> = Promise.resolve()): Promise<void> {
   await packages;
   const target = inProject('dist', 'ryokan-guard');
@@ -219,12 +234,13 @@ async function buildWeb(): Promise<void> {
   const fresh = `${target}.${process.pid}`;
   const old = `${target}.${process.pid}.old`;
   const vite = inProject('node_modules', '.bin', 'vite');
-  // Relative to packages/web, as vite takes it.
+  // vite resolves this path relative to packages/web.
   const outDir = relative(inProject('packages/web'), fresh);
   try {
     await run(vite, ['build', '--outDir', outDir, '--emptyOutDir', '--logLevel', 'warn'], {
       cwd: inProject('packages/web'),
-      // The caller may run tests or develop; another mode would build React's slow development version.
+      // Override the caller's NODE_ENV, because a test or development mode would bundle React's slow
+      // development build.
       env: { ...process.env, NODE_ENV: 'production', NO_COLOR: '1' },
     });
     if (existsSync(target)) renameSync(target, old);

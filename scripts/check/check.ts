@@ -1,4 +1,6 @@
-/** `./ryokan check`: everything that must hold before a change goes in, all at the same time. */
+/**
+ * Implements `./ryokan check`, which concurrently runs all checks that must pass before a change is merged.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import '@ryokan/api/methods/index.ts';
@@ -13,10 +15,12 @@ import { untranslated } from './messages.ts';
 import { missingProgramPackages, readProgramPackages, wrongRecords } from './programs.ts';
 import { structureProblems } from './structure.ts';
 
-/** A check returns what is wrong, in the words of its tool; undefined when all is well. */
+/**
+ * A check returns a description of the problems, usually the output of its tool, or undefined if it passed.
+ */
 type Check = () => Promise<string | undefined | NotRun>;
 
-/** It could not be made: no failure, and never counted as passed. */
+/** Result of a check that could not run. It is reported as skipped, neither failed nor passed. */
 class NotRun {
   constructor(readonly reason: string) {}
 }
@@ -54,7 +58,7 @@ export async function check(): Promise<number> {
   return outcomes.every(Boolean) ? 0 : 1;
 }
 
-/** What has not changed since the last check is not checked again. */
+/** Type-checks a project incrementally, skipping files that have not changed since the last run. */
 const types = (project: string, name: string) =>
   tool('tsc', [
     '-p',
@@ -78,7 +82,10 @@ async function tool(name: string, args: readonly string[]): Promise<string | und
   }
 }
 
-/** `npm audit` of what is shipped, from severity high on. It needs a registry that answers such questions. */
+/**
+ * Runs `npm audit` on the production dependencies and fails for high or critical vulnerabilities. Requires a
+ * registry that supports audit requests.
+ */
 async function dependencyAudit(): Promise<string | undefined | NotRun> {
   const args = ['audit', '--omit=dev', '--audit-level=high', '--json'];
   const { stdout } = await run('npm', args, { cwd: projectRoot, okCodes: [0, 1], timeout: 60_000 }).catch(
@@ -106,12 +113,15 @@ function readAudit(text: string): AuditReport | undefined {
   }
 }
 
-/** Every program that is started belongs to a package that is installed with the product, or with its tests. */
+/**
+ * Checks that every program the code runs belongs to a package that is installed with the product or its
+ * tests.
+ */
 async function programPackages(): Promise<string | undefined> {
   const owners = readProgramPackages(readFileSync(inProject('packaging', 'programs.txt'), 'utf8'));
   const sources = ['packages', 'scripts', 'test', 'bench']
     .flatMap((folder) => filesBelow(inProject(folder), { tests: true }))
-    // The check's own examples are no calls.
+    // Exclude the checker's own files, whose examples are not real calls.
     .filter(
       (path) => /\.tsx?$/.test(path) && !/\/node_modules\/|\/check\/programs(?:\.test)?\.ts$/.test(path),
     )
@@ -125,13 +135,16 @@ async function programPackages(): Promise<string | undefined> {
   const paths = [...owners.keys()].flatMap((name) =>
     ['/bin/', '/sbin/', '/usr/bin/', '/usr/sbin/'].map((folder) => folder + name),
   );
-  // Without dpkg, or without the programs, the record alone counts.
+  // If dpkg or the programs are not installed, rely on programs.txt alone.
   const search = await run('dpkg-query', ['--search', ...paths], { okCodes: [0, 1] }).catch(() => undefined);
   const all = [...new Set([...problems, ...wrongRecords(owners, search?.stdout ?? '')])];
   return all.length > 0 ? all.join('\n') : undefined;
 }
 
-/** Each option of a changing method is tried with what belongs to somebody else, or cannot name such a thing. */
+/**
+ * Checks that each option of a mutating method is either tested with another user's resource or classified as
+ * unable to refer to one.
+ */
 async function foreignValues(): Promise<string | undefined> {
   const missing = unclassifiedOptions();
   return missing.length > 0 ? missing.join('\n') : undefined;

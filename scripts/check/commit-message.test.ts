@@ -1,4 +1,4 @@
-/** The hook scripts/git-hooks/commit-msg, run as git runs it. */
+/** Tests scripts/git-hooks/commit-msg by invoking it the way git does. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { afterAll, expect, it } from 'vitest';
 const folder = mkdtempSync(join(tmpdir(), 'commit-message-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** What the hook says about a message; empty when it accepts it. */
+/** Returns the hook's error output for a message, which is empty if the hook accepts it. */
 function refusal(message: string): string {
   const file = join(folder, 'COMMIT_EDITMSG');
   writeFileSync(file, message);

@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs';
 import { inProject } from '@ryokan/admin/terminal.ts';
 import { expect, test } from 'vitest';
 
-/** Areas of which operations are missing; the large area `cluster` by its parts: `cluster/ha`. */
+/**
+ * Returns the API areas that have missing operations. The large `cluster` area is split into parts such as
+ * `cluster/ha`.
+ */
 function incompleteAreas(): string[] {
   const page = readFileSync(inProject('docs', 'generated', 'api-coverage.md'), 'utf8');
   const rows = [...page.matchAll(/^\| ([a-z/-]+) \| (\d+) \| (\d+) \|$/gm)];
@@ -16,7 +19,7 @@ function incompleteAreas(): string[] {
   return [...new Set([...areas, ...ofCluster])].sort();
 }
 
-/** Areas that the guide names as missing, each with its reason. */
+/** Returns the areas that the guide lists as missing, together with a reason. */
 function listedAreas(): string[] {
   const guide = readFileSync(inProject('docs', 'guide', 'compatibility.md'), 'utf8');
   const table = guide.slice(guide.indexOf('## What is missing'));

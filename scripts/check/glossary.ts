@@ -1,4 +1,6 @@
-/** Texts for people against docs/glossary.md: words that its tables name under *Avoid*, in both languages. */
+/**
+ * Checks user-facing text in both languages for the words that docs/glossary.md lists in its Avoid column.
+ */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
@@ -9,17 +11,20 @@ import { messagesInSource } from './messages.ts';
 export interface Glossary {
   readonly en: readonly RegExp[];
   readonly ja: readonly RegExp[];
-  /** Terms that contain a word to avoid and are right all the same. */
+  /** Approved terms that happen to contain a discouraged word. */
   readonly terms: readonly string[];
 }
 
-/** A text with the place where it is found. */
+/** A text and its location. */
 export type Found = readonly [place: string, text: string];
 
 const isEnglish = (word: string) => /^[\x20-\x7e]+$/.test(word);
 const escaped = (word: string) => word.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
-/** Rows are `| English | Japanese | Avoid |`, terms split by commas, words to avoid in code style. */
+/**
+ * Parses rows of the form `| English | Japanese | Avoid |`. Terms are separated by commas, and discouraged
+ * words are in backticks.
+ */
 export function readGlossary(markdown: string): Glossary {
   const rows = markdown
     .split('\n')
@@ -49,7 +54,7 @@ export function deviations(
   });
 }
 
-/** Undefined when all texts use the glossary's terms. */
+/** Returns a report of all glossary violations, or undefined if there are none. */
 export async function strayTerms(): Promise<string | undefined> {
   const glossary = readGlossary(readFileSync(inProject('docs/glossary.md'), 'utf8'));
   const found = [
@@ -61,7 +66,7 @@ export async function strayTerms(): Promise<string | undefined> {
 
 const messages = (): Found[] => messagesInSource().map(({ id, text }) => [id, text]);
 
-/** Of methods, their parameters and results. */
+/** Returns the descriptions of all API methods, their parameters and their results. */
 const descriptions = (): Found[] =>
   allMethods().flatMap(({ id, description, params, returns }) => [
     [id, description],
@@ -69,7 +74,7 @@ const descriptions = (): Found[] =>
     ...described(id, returns),
   ]);
 
-/** Every `description` in a schema. */
+/** Collects every `description` in a schema. */
 function described(place: string, schema: unknown): Found[] {
   if (typeof schema !== 'object' || schema === null) return [];
   return Object.entries(schema).flatMap(([key, value]): Found[] =>
@@ -77,13 +82,19 @@ function described(place: string, schema: unknown): Found[] {
   );
 }
 
-/** Texts of the Web UI, in Japanese those of messages too: their lines without keys. */
+/**
+ * Returns the lines of the Web UI's dictionaries without their keys. The Japanese dictionaries also contain
+ * the server's messages.
+ */
 const dictionaries = (language: 'en' | 'ja'): Found[] =>
   filesBelow(inProject('packages/web/src/i18n', language), { tests: false }).flatMap((path) =>
     linesOf(path, /^\s*'[\w.-]+':/gm),
   );
 
-/** The manual without commands, which keep the words of their programs. */
+/**
+ * Returns the lines of the user guide without inline code, because commands use the terminology of their own
+ * programs.
+ */
 const manual = (language: 'en' | 'ja'): Found[] =>
   filesBelow(inProject('docs/guide'), { tests: false })
     .filter((path) => path.endsWith('.md') && path.endsWith('.ja.md') === (language === 'ja'))

@@ -104,7 +104,7 @@ const encapsulated = [
 
 interface Location {
   readonly package: string;
-  /** Path below the package's src folder. */
+  /** Path relative to the package's src directory. */
   readonly path: string;
   readonly isTest: boolean;
 }

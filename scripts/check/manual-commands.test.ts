@@ -1,6 +1,6 @@
 /**
- * Every command in the code blocks of docs/guide, read as the client reads it: the command exists, and the method that it calls
- * accepts its parameters.
+ * Runs every command in the code blocks of docs/guide through the CLI, to check that it exists and that the
+ * API method accepts its parameters.
  */
 import { allMethods, type Method } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
@@ -11,9 +11,9 @@ import { buildCliManifest } from '../../packages/cli/src/manifest-build.ts';
 import { runTest } from '../../packages/cli/src/test-support.ts';
 import { manualCommands } from '../../test/support/node/manual-commands.ts';
 
-/** Programs of the client; the rest of the manual's commands belong to the machine. */
+/** Matches the commands of the CLI. All other commands in the guide are system commands. */
 const client = /^(sudo \.\/ryokan )?(qm|qmrestore|pct|vzdump|pve[a-z]+) /;
-/** What reads files of the reader, or asks the node for more than one thing. */
+/** Skipped commands, which read the user's files or make more than one request. */
 const notHere = /import-config|pvesm upload|pvecm (add|token|qdevice|leave|status|nodes)|pct enter/;
 
 const commands = [...manualCommands().values()]
@@ -41,7 +41,7 @@ function methodOf({ verb, path }: Received): { method: Method; values: Record<st
   return undefined;
 }
 
-/** What is wrong with a call; undefined when the method would accept it. */
+/** Returns the validation error for a request, or undefined if the method would accept it. */
 function problemOf(request: Received): string | undefined {
   const found = methodOf(request);
   if (!found) return `no method ${request.verb} ${request.path}`;

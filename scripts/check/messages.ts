@@ -1,4 +1,7 @@
-/** Messages with an ID (packages/api/src/text.ts) against their Japanese texts in the Web UI. */
+/**
+ * Checks the messages that have an ID (packages/api/src/text.ts) against their Japanese translations in the
+ * Web UI.
+ */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
@@ -8,14 +11,14 @@ import { filesBelow } from '../build/build.ts';
 
 export interface Found {
   readonly id: string;
-  /** The English text with `{0}`, `{1}`, … for its values. */
+  /** English text, with `{0}`, `{1}`, … as placeholders for the values. */
   readonly text: string;
-  /** The code of the values. */
+  /** Source code of the interpolated expressions. */
   readonly values: readonly string[];
   readonly path: string;
 }
 
-/** All messages of the product. */
+/** Returns all messages in the product's source code. */
 export const messagesInSource = (): Found[] =>
   filesBelow(inProject('packages'), { tests: false })
     .filter(
@@ -23,13 +26,16 @@ export const messagesInSource = (): Found[] =>
     )
     .flatMap((path) => messagesIn(readFileSync(path, 'utf8'), relative(projectRoot, path)));
 
-/** Undefined when every message has one meaning and a Japanese text. */
+/**
+ * Returns a report of problems, or undefined if every message ID has a single English text and a Japanese
+ * translation.
+ */
 export async function untranslated(): Promise<string | undefined> {
   const problems = problemsOf(messagesInSource(), english, japanese);
   return problems.length === 0 ? undefined : problems.join('\n');
 }
 
-/** The messages of a source text, in order. */
+/** Returns the messages in a source file, in order. */
 export function messagesIn(source: string, path: string): Found[] {
   const found: Found[] = [];
   for (const match of source.matchAll(/\bmsg\(\s*'([^']+)',?\s*\)`/g))
@@ -37,7 +43,7 @@ export function messagesIn(source: string, path: string): Found[] {
   return found;
 }
 
-/** The template that begins at `start`, behind its backtick. */
+/** Parses the template literal whose content begins at `start`, just after the opening backtick. */
 function templateAt(source: string, start: number): Pick<Found, 'text' | 'values'> {
   let text = '';
   const values: string[] = [];
@@ -53,7 +59,10 @@ function templateAt(source: string, start: number): Pick<Found, 'text' | 'values
   return { text, values };
 }
 
-/** Position of the brace that closes a value; strings and templates inside it may hold braces. */
+/**
+ * Returns the position of the brace that closes an interpolation, skipping braces in nested strings and
+ * templates.
+ */
 function endOfValue(source: string, start: number): number {
   let depth = 0;
   for (let at = start; at < source.length; at++) {

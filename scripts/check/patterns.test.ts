@@ -1,7 +1,8 @@
 /**
- * Every regular expression of the product, those of the schemas included, timed on hostile texts: long runs of each
- * character that patterns care about, behind the words that a pattern begins with and before one that spoils the match.
- * What grows with the square of the length or worse needs seconds here; what is linear needs well below a millisecond.
+ * Checks every regular expression in the product and its schemas for catastrophic backtracking. Each input
+ * consists of the pattern's literal prefix, a long run of a significant character, and a character that makes
+ * the match fail. A quadratic or worse pattern takes seconds on this input, while a linear one takes well
+ * under a millisecond.
  */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -12,12 +13,12 @@ import { parseAst } from 'vite';
 import { expect, test } from 'vitest';
 import { filesBelow } from '../build/build.ts';
 
-/** Length of a hostile text. A call may be 512 KiB long. */
+/** Length of each test input. A real request can be up to 512 KiB. */
 const length = 20_000;
-/** Milliseconds that one match may take. */
+/** Time limit for a single match. */
 const limit = 100;
 
-/** Patterns that are slow on long texts and never get one. */
+/** Patterns that are slow on long input but never receive any, with the reason. */
 const shortTexts: Readonly<Record<string, string>> = {
   '\\{([^}]+)\\}': 'paths of method records and of configuration, written by us',
   '\\s*\\\\\\n\\s*': "the node's own /etc/network/interfaces, which only root writes",
@@ -88,10 +89,10 @@ function inSchemas(): Found[] {
   return found;
 }
 
-/** The words that a match begins with, as far as they stand there plainly. */
+/** Returns the literal prefix of a pattern. */
 function beginning(pattern: string): string {
   const plain = /^\^?\(?(?:\?:)?([\w :;,"'=@/-]*)/.exec(pattern)?.[1] ?? '';
-  // A character before a quantifier belongs to it.
+  // Drop the last character if a quantifier applies to it.
   return /^[*+?{]/.test(pattern.slice(pattern.indexOf(plain) + plain.length)) ? plain.slice(0, -1) : plain;
 }
 
@@ -108,7 +109,7 @@ function slowest(pattern: string, flags: string): number {
     for (const run of runs) {
       const text = `${start}${run.repeat(Math.ceil(length / run.length))}\u0001`;
       const first = time(text);
-      // Another process may have had the processor in between.
+      // Repeat a slow measurement, in case the process was preempted.
       worst = Math.max(worst, first > limit ? Math.min(first, time(text)) : first);
       if (worst > limit) return worst;
     }

@@ -1,9 +1,13 @@
 /**
- * Programs that the product and its tests start, compared with the lists of Debian packages. packaging/programs.txt records which
- * package owns a program, so that the comparison needs neither the program nor dpkg. Where dpkg has the program, it proves the record.
+ * Checks the programs that the product and its tests run against the lists of Debian packages.
+ * packaging/programs.txt records which package provides each program, so the check needs neither the program
+ * nor dpkg. If a program is installed, its entry is verified against dpkg.
  */
 
-/** Program name to package, as in packaging/programs.txt; `-` for what does not run on the node itself. */
+/**
+ * Maps program names to packages, as in packaging/programs.txt. `-` marks a program that does not run on the
+ * node itself.
+ */
 export type ProgramPackages = ReadonlyMap<string, string>;
 
 export interface SourceFile {
@@ -12,27 +16,27 @@ export interface SourceFile {
 }
 
 export interface PackageLists {
-  /** packaging/debian-packages.txt. */
+  /** Packages in packaging/debian-packages.txt. */
   readonly node: ReadonlySet<string>;
-  /** test/packages.txt. */
+  /** Packages in test/packages.txt. */
   readonly tests: ReadonlySet<string>;
 }
 
-/** Packages that every Debian has: Essential ones, and what installs the others. */
+/** Packages that every Debian system has, namely the Essential ones and apt. */
 const everywhere = new Set(
   '- apt base-files bash bsdutils coreutils dash debianutils diffutils dpkg findutils grep gzip hostname libc-bin perl-base sed tar util-linux'.split(
     ' ',
   ),
 );
 
-/** Commands of the shell itself, and Ryokan's own. */
+/** Shell keywords and builtins, and Ryokan's own commands. */
 const noPrograms = new Set(
   'alias break case cd continue do done echo elif else esac eval exec exit export false fi for function if in kill local printf read readonly return set shift source test then times trap true type ulimit umask unset until wait while ryokan qm pct pvesh pvesm pveum pvenode pveam node'.split(
     ' ',
   ),
 );
 
-/** `package: program program …` a line; `#` starts a comment. */
+/** Parses lines of the form `package: program program …`. `#` starts a comment. */
 export function readProgramPackages(text: string): ProgramPackages {
   const rows = text.split('\n').flatMap((line) => {
     const [name = '', programs = ''] = line.replace(/#.*/, '').split(':');
@@ -46,7 +50,10 @@ export function readProgramPackages(text: string): ProgramPackages {
 
 const isProgramName = (name: string): boolean => /^[a-z][a-z0-9_.+-]*$/.test(name) && !noPrograms.has(name);
 
-/** Names in the place of a program: `run('qemu-img', …)`, `['sh', '-c', …]` behind a wrapper, '/usr/sbin/slapd'. */
+/**
+ * Returns the programs that a source file runs. Recognizes calls such as `run('qemu-img', …)`, shell scripts
+ * in `['sh', '-c', …]` and absolute paths such as '/usr/sbin/slapd'.
+ */
 export function startedPrograms({ text }: SourceFile): Set<string> {
   const found = new Set<string>();
   const add = (name = '') => {
@@ -61,7 +68,7 @@ export function startedPrograms({ text }: SourceFile): Set<string> {
   return found;
 }
 
-/** Texts behind `'-c',`: what a shell is given. */
+/** Returns the shell scripts in a source file, which are the string literals that follow `'-c',`. */
 function scriptsIn(text: string): string[] {
   const scripts = /'(?:-\w*c)',\s*(?:'((?:[^'\\\n]|\\.)*)'|`((?:[^`\\]|\\.)*)`|"((?:[^"\\\n]|\\.)*)")/g;
   return [...text.matchAll(scripts)].map(
@@ -69,7 +76,7 @@ function scriptsIn(text: string): string[] {
   );
 }
 
-/** The first word of each command of a shell script. */
+/** Returns the first word of each command in a shell script. */
 export function commandsIn(script: string): string[] {
   return script
     .replaceAll('\\n', '\n')
@@ -78,7 +85,10 @@ export function commandsIn(script: string): string[] {
     .filter(Boolean);
 }
 
-/** Records that dpkg refutes. `search` is what `dpkg-query --search` prints: `package: /path` a line. */
+/**
+ * Returns the entries of programs.txt that contradict dpkg. `search` is the output of `dpkg-query --search`,
+ * with one `package: /path` per line.
+ */
 export function wrongRecords(owners: ProgramPackages, search: string): string[] {
   return search.split('\n').flatMap((line) => {
     const [, owner = '', program = ''] =
@@ -90,7 +100,9 @@ export function wrongRecords(owners: ProgramPackages, search: string): string[] 
   });
 }
 
-/** One line for each program whose package is not listed where it is needed, or not recorded. */
+/**
+ * Returns one message for each program whose package is unknown or missing from the relevant package list.
+ */
 export function missingProgramPackages(
   files: readonly SourceFile[],
   owners: ProgramPackages,

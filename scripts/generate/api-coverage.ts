@@ -1,4 +1,7 @@
-/** Which operations of the public API exist here. One counts only when it is in the registry and has a handler. */
+/**
+ * Reports which operations of the public API are implemented. An operation counts only if it is in the
+ * registry and has a handler.
+ */
 import type { Method } from '@ryokan/api/method.ts';
 import { areaOfPath } from '@ryokan/api/openapi.ts';
 
@@ -8,7 +11,10 @@ interface Row {
   missing: string[];
 }
 
-/** The page: a table by area, then the missing operations of each. `operations` are `METHOD path`. */
+/**
+ * Renders the coverage page, with a table by area followed by the missing operations. Each entry of
+ * `operations` has the form `METHOD path`.
+ */
 export function apiCoverage(
   operations: readonly string[],
   methods: readonly Method[],
@@ -32,7 +38,7 @@ export function apiCoverage(
   );
 }
 
-/** Parameter names do not matter: `/nodes/{node}` and `/nodes/{name}` are one operation. */
+/** Strips parameter names, so that `/nodes/{node}` and `/nodes/{name}` count as the same operation. */
 function shape(operation: string): string {
   return operation.replace(/\{[^}]*\}/g, '{}');
 }
@@ -71,8 +77,9 @@ function page(areas: ReadonlyArray<readonly [string, Row]>, extensions: readonly
 }
 
 /**
- * Ids of the methods that have a handler: calls every `<area>Handlers(table, services)` with a table that takes notes.
- * Registration only makes closures, so the services are never really used.
+ * Returns the IDs of the methods that have a handler. Calls every `<area>Handlers(table, services)` function
+ * with a table that records the registrations. Registration only creates closures, so stub services are
+ * enough.
  */
 export function handledMethods(modules: ReadonlyArray<Readonly<Record<string, unknown>>>): Set<string> {
   const ids = new Set<string>();
@@ -86,7 +93,7 @@ export function handledMethods(modules: ReadonlyArray<Readonly<Record<string, un
   return ids;
 }
 
-/** Stands for any object: each property and each call gives the same again. */
+/** A stub for any object. Every property access and call returns the stub itself. */
 const anything: unknown = new Proxy(() => {}, {
   get: (_target, key) => (key === Symbol.toPrimitive ? () => '' : anything),
   apply: () => anything,

@@ -1,4 +1,4 @@
-/** docs/generated/cli.md: every command as its own help shows it. */
+/** Generates docs/generated/cli.md from the help text of every command. */
 import type { Method } from '@ryokan/api/method.ts';
 import { allCommands } from '../../packages/cli/src/commands/all-commands.ts';
 import { commandHelp, commonHelp } from '../../packages/cli/src/help.ts';

@@ -1,7 +1,7 @@
-/** docs/generated/errors.md: the stable codes of errors. */
+/** Generates docs/generated/errors.md, which lists the stable error codes. */
 import { type ErrorCode, httpStatus, RyokanError } from '@ryokan/api/errors.ts';
 
-/** What happened, and what to do. The type makes this list complete. */
+/** Meaning and remedy of each error code. The type ensures that no code is missing. */
 const meanings: Readonly<Record<ErrorCode, readonly [string, string]>> = {
   parameter: ['A parameter is missing or wrong.', 'The field `errors` has one text a parameter.'],
   protocol: ['The request was not understood', 'Send form or JSON bodies, as the API describes.'],

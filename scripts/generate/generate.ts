@@ -1,6 +1,6 @@
 /**
- * Makes the texts of docs/generated/ from the method registry. generated-files.ts bundles this file and calls
- * `generate`, so that it sees the registry as it is now.
+ * Generates the files in docs/generated/ from the method registry. generated-files.ts bundles this file and
+ * calls `generate`, so that it uses the current registry.
  */
 import '@ryokan/api/methods/index.ts';
 import { readFileSync } from 'node:fs';
@@ -14,11 +14,11 @@ import { errorReference } from './error-reference.ts';
 export interface GenerateOptions {
   /** The product's version. */
   readonly version: string;
-  /** File with the operations of the public API, `METHOD path` a line. */
+  /** File that lists the operations of the public API, one `METHOD path` per line. */
   readonly operationsFile: string;
 }
 
-/** Texts by file name. */
+/** Returns the generated content by file name. */
 export function generate(options: GenerateOptions): Record<string, string> {
   const methods = allMethods();
   const operations = readFileSync(options.operationsFile, 'utf8').split('\n').filter(Boolean);

@@ -1,4 +1,7 @@
-/** docs/generated/: made by generate.ts, committed, and compared by `./ryokan check`. */
+/**
+ * The files in docs/generated/ are produced by generate.ts and committed. `./ryokan check` verifies that they
+ * are up to date.
+ */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inProject, say } from '@ryokan/admin/terminal.ts';
@@ -10,7 +13,7 @@ type Generate = (options: { version: string; operationsFile: string }) => Record
 
 const target = inProject('docs', 'generated');
 
-/** `./ryokan generate` */
+/** Implements `./ryokan generate`. */
 export async function writeGenerated(): Promise<number> {
   mkdirSync(target, { recursive: true });
   for (const [name, text] of Object.entries(await generated())) {
@@ -21,7 +24,7 @@ export async function writeGenerated(): Promise<number> {
   return 0;
 }
 
-/** Undefined when the committed files are those that would be generated now. */
+/** Returns a message that lists the stale files, or undefined if all are up to date. */
 export async function staleGenerated(): Promise<string | undefined> {
   const wanted = await generated();
   const stale = Object.keys(wanted).filter((name) => readTextIfPresent(join(target, name)) !== wanted[name]);
@@ -39,7 +42,10 @@ async function generated(): Promise<Record<string, string>> {
   return generate({ version, operationsFile: inProject('scripts', 'data', 'public-operations.txt') });
 }
 
-/** Provides `ryokan:handlers`: a new file of handlers needs no registration. */
+/**
+ * Provides the virtual module `ryokan:handlers`, so that new handler files are picked up without
+ * registration.
+ */
 const handlerModules: Plugin = {
   name: 'handler-modules',
   setup(build) {

@@ -1,4 +1,7 @@
-/** All modules of packages/server/src/api/handlers; generated-files.ts puts them together when it bundles. */
+/**
+ * Virtual module with all modules in packages/server/src/api/handlers. generated-files.ts creates it while
+ * bundling.
+ */
 declare module 'ryokan:handlers' {
   export const modules: ReadonlyArray<Readonly<Record<string, unknown>>>;
 }

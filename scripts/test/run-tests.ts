@@ -1,4 +1,7 @@
-/** `./ryokan test` and `./ryokan bench`: set-up, suites, one sum. */
+/**
+ * Implements `./ryokan test` and `./ryokan bench`. Installs the prerequisites, runs the suites and prints a
+ * combined summary.
+ */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,13 +16,13 @@ import { type SuiteResult, secondTry } from './test-results.ts';
 interface Suite {
   readonly name: string;
   readonly config: string;
-  /** Where its files are. */
+  /** Directories that contain the suite's test files. */
   readonly folders: readonly string[];
-  /** Runs real components as root: needs Debian packages and a build. */
+  /** The suite runs real components as root, so it needs Debian packages and a build. */
   readonly integration: boolean;
-  /** Too long for every change: runs when it, or a path in it, is asked for. */
+  /** The suite is too slow to run for every change. It runs only if it is selected by name or by path. */
   readonly onRequest?: boolean;
-  /** Another suite has the same files, shorter: a path means that one. */
+  /** The suite is a longer variant of another suite with the same files. A path selects the shorter one. */
   readonly long?: boolean;
 }
 
@@ -75,7 +78,7 @@ const suites: readonly Suite[] = [
 
 export async function runTests(args: string[]): Promise<number> {
   const chosen = suites.filter((suite) => suite.name === args[0]);
-  // Any other word is a part of a path, looked for in all suites.
+  // An argument that is not a suite name is a path filter, which applies to all suites.
   const filters = chosen.length > 0 ? args.slice(1) : args;
   const running = (
     chosen.length > 0
@@ -90,7 +93,10 @@ export async function runTests(args: string[]): Promise<number> {
 
 const isRoot = () => process.getuid?.() === 0;
 
-/** Whether a run would find a test: the set-up of a suite that has none to run would be wasted. */
+/**
+ * Returns true if the filters match a test file of the suite. Avoids setting up a suite that has nothing to
+ * run.
+ */
 function hasFiles(suite: Suite, filters: readonly string[]): boolean {
   if (filters.length === 0) return true;
   return suite.folders
@@ -109,12 +115,15 @@ async function runSuite(suite: Suite, filters: readonly string[]): Promise<Suite
   const broken = first.filter(({ failed }) => suite.integration && failed.length > 0);
   const again = broken.flatMap(({ file }) => file ?? []);
   if (again.length === 0) return secondTry(first, []);
-  // Emulated guests share the machine with another file's; whether a time limit or a fault broke a test, this tells.
+  // Test files compete for the machine with their emulated guests. A serial rerun distinguishes a timeout
+  // under load from a real failure.
   say(`--- once more, one at a time: ${again.join(' ')}`);
   return secondTry(first, await runVitest(suite, [...again, ...optionsOf(filters), '--maxWorkers=1']));
 }
 
-/** What comes after the paths: who asked for one test by `-t` gets no others the second time. */
+/**
+ * Returns the options that follow the path filters, so that a retry keeps a test name filter such as `-t`.
+ */
 export function optionsOf(filters: readonly string[]): string[] {
   const first = filters.findIndex((filter) => filter.startsWith('-'));
   return first < 0 ? [] : filters.slice(first);
@@ -142,7 +151,10 @@ async function runVitest(suite: Suite, filters: readonly string[]): Promise<File
   }
 }
 
-/** What a node needs, which unit tests use too (qemu-img, zstd), and what only integration tests need. */
+/**
+ * Installs the node's packages, which unit tests also use (qemu-img, zstd), plus the test packages if
+ * integration tests will run.
+ */
 async function preparePackages(integration: boolean): Promise<void> {
   if (isRoot()) {
     await ensurePackages(integration ? integrationPackages() : nodePackages());
@@ -167,7 +179,10 @@ function skippedSuite(suite: Suite, reason: string): SuiteResult {
   };
 }
 
-/** The reporter's file; a run that died before it wrote one, or failed without a failed test, is a failure. */
+/**
+ * Reads the reporter's result file. Adds a failure if vitest failed without writing the file or without a
+ * failed test.
+ */
 function readResult(suite: Suite, file: string, code: number): FileResult[] {
   const text = readTextIfPresent(file);
   const results = text ? (JSON.parse(text) as FileResult[]) : [];
@@ -176,7 +191,10 @@ function readResult(suite: Suite, file: string, code: number): FileResult[] {
   return [...results, { passed: 0, failed: [end], skipped: [] }];
 }
 
-/** Prints skips, failures and the closing line; returns the exit code. A run of no test is a failure. */
+/**
+ * Prints skipped and failed tests and the totals, and returns the exit code. A run without any tests counts
+ * as a failure.
+ */
 export function sumUp(results: readonly SuiteResult[]): number {
   const passed = results.reduce((sum, result) => sum + result.passed, 0);
   const failed = results.flatMap((result) => result.failed);
@@ -210,7 +228,7 @@ export async function runBench(args: string[]): Promise<number> {
   return runInForeground(process.execPath, [inProject('dist', 'scripts', 'bench.js'), ...args], {});
 }
 
-/** Runs a program on our terminal; resolves with its exit code. */
+/** Runs a program with inherited stdout and stderr, and resolves to its exit code. */
 function runInForeground(program: string, args: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, {

@@ -1,4 +1,7 @@
-/** Runs vitest with the reporter on small files, because what it reports is vitest's own view of a run. */
+/**
+ * Runs the real vitest with the reporter on small fixture files, because the reporter depends on how vitest
+ * describes a run.
+ */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -39,10 +42,10 @@ let result: SuiteResult;
 
 beforeAll(async () => {
   mkdirSync(join(root, 'test-output'), { recursive: true });
-  // Inside the checkout: the files import vitest.
+  // The fixtures import vitest, so they must be inside the checkout.
   folder = mkdtempSync(join(root, 'test-output', 'reporter-'));
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, `${name}.test.ts`), text);
-  // Its own, or vitest takes the one of the checkout.
+  // Without its own config file, vitest would use the checkout's.
   writeFileSync(join(folder, 'vitest.config.ts'), 'export default {};');
   const reporter = join(root, 'scripts/test/test-reporter.ts');
   const args = ['run', `--root=${folder}`, `--reporter=${reporter}`, '--maxWorkers=1'];

@@ -1,12 +1,12 @@
 /**
- * A vitest reporter that writes what `./ryokan test` sums up. The JSON reporter that comes with vitest leaves out the
- * reasons of skipped tests.
+ * A vitest reporter that writes the results for the summary of `./ryokan test`. The built-in JSON reporter is
+ * not used because it omits the reasons for skipped tests.
  */
 import { writeFileSync } from 'node:fs';
 import type { Reporter, TestModule } from 'vitest/node';
 
 export interface FileResult {
-  /** Path from the checkout; undefined for errors that belong to no file. */
+  /** Path relative to the checkout, or undefined for errors that are not tied to a file. */
   readonly file?: string;
   readonly passed: number;
   /** Test names, or `<file>: <message>` for a file that could not be loaded. */
@@ -14,7 +14,7 @@ export interface FileResult {
   readonly skipped: ReadonlyArray<{ readonly name: string; readonly reason: string }>;
 }
 
-/** Where the result goes; set by run-tests.ts. */
+/** Environment variable with the path of the result file. Set by run-tests.ts. */
 export const resultFileVariable = 'RYOKAN_TEST_RESULT';
 
 export default class SummaryReporter implements Reporter {
@@ -46,7 +46,7 @@ function fileResult(module: TestModule): FileResult {
     else if (result.state === 'failed') failed.push(name);
     else skipped.push({ name, reason: (result.state === 'skipped' && result.note) || 'no reason given' });
   }
-  // A hook or an import that failed is an error of the file or of a suite, not of a test.
+  // vitest attributes a failed hook or import to the file or suite instead of to a test.
   if (!module.ok() && failed.length === 0) failed.push(...moduleFailures(module));
   return { file: module.relativeModuleId, passed, failed, skipped };
 }

@@ -1,16 +1,16 @@
-/** What a suite came to, from the results of its files. */
+/** Combines the results of test files into the result of a suite. */
 import type { FileResult } from './test-reporter.ts';
 
 export interface SuiteResult {
   readonly passed: number;
   /** Test names, or `<file>: <message>` for a file that could not be loaded. */
   readonly failed: readonly string[];
-  /** Failed at first and not when their file ran again. */
+  /** Flaky tests, which failed at first and passed when their file was retried. */
   readonly unsteady: readonly string[];
   readonly skipped: ReadonlyArray<{ readonly name: string; readonly reason: string }>;
 }
 
-/** The sum of a run, in which files that ran again count as they ended then. */
+/** Totals a run. For a file that was retried, the result of the retry counts. */
 export function secondTry(first: readonly FileResult[], again: readonly FileResult[]): SuiteResult {
   const later = new Set(again.map(({ file }) => file));
   const last = [...first.filter(({ file }) => file === undefined || !later.has(file)), ...again];

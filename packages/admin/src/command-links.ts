@@ -1,4 +1,4 @@
-/** Puts the command line client on PATH under the names that people know: qm, pct, pvesm and so on. */
+/** Adds the CLI to PATH under the familiar command names, such as qm, pct and pvesm. */
 import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
@@ -6,9 +6,9 @@ import { defaultDataDir } from './node-settings.ts';
 import { inProject, note } from './terminal.ts';
 
 export interface Folders {
-  /** Where the links go. */
+  /** Directory in which the links are created. */
   readonly target: string;
-  /** All folders where a program of the same name would be found. */
+  /** Directories to search for an existing program with the same name. */
   readonly search: readonly string[];
 }
 
@@ -17,13 +17,19 @@ const system: Folders = {
   search: ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'],
 };
 
-/** For the machine's main node, whose folder the commands use without `--data`; nothing for others. */
+/**
+ * Links the commands only for the node in the default data directory, because that is the node they use
+ * without `--data`.
+ */
 export function linkCommands(paths: DataPaths): void {
   const linked = paths.root === defaultDataDir ? linkInto(system, inProject('bin')) : [];
   if (linked.length > 0) note(`put commands into ${system.target}: ${linked.join(' ')}`);
 }
 
-/** Links `programs` and returns the names that are new. Other programs of these names stay as they are. */
+/**
+ * Links every program in the directory `programs` and returns the names of the new links. Skips a name that
+ * an unrelated program already uses.
+ */
 export function linkInto({ target, search }: Folders, programs: string): string[] {
   if (!existsSync(target)) return [];
   return readdirSync(programs).filter((name) => {
@@ -38,10 +44,10 @@ export function linkInto({ target, search }: Folders, programs: string): string[
   });
 }
 
-/** Also true for a link whose target is gone. */
+/** Also returns true for a dangling symlink. */
 const isThere = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 
-/** A link to this or another checkout of Ryokan, which may have been moved or removed. */
+/** Returns true for a symlink into any Ryokan checkout, including one that has been moved or removed. */
 function isOurs(path: string): boolean {
   if (!lstatSync(path).isSymbolicLink() || !readlinkSync(path).endsWith(`/bin/${basename(path)}`))
     return false;

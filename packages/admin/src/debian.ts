@@ -1,4 +1,4 @@
-/** Debian packages: which of a list are missing, and installing them without a question. */
+/** Finds missing Debian packages and installs them non-interactively. */
 import { readFileSync } from 'node:fs';
 import { symlink, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,10 +6,13 @@ import { errorCode, readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import { note, Problem } from './terminal.ts';
 
-/** How long another apt is waited for (ms). */
+/** How long to wait for another apt process to release its lock. */
 const lockPatience = 120_000;
 
-/** The packages of a list for one release of Debian: one entry a line, `#` starts a comment. */
+/**
+ * Reads a package list and returns the packages for a Debian release. The file has one entry per line, and
+ * `#` starts a comment.
+ */
 export function readPackageList(path: string, release: string = debianRelease()): string[] {
   return readFileSync(path, 'utf8')
     .split('\n')
@@ -18,7 +21,9 @@ export function readPackageList(path: string, release: string = debianRelease())
     .flatMap((entry) => packageFor(entry, release) ?? []);
 }
 
-/** Of `a [12] | b` the first that is not for another release. */
+/**
+ * Returns the first alternative in an entry such as `a [12] | b` that is not restricted to another release.
+ */
 export function packageFor(entry: string, release: string): string | undefined {
   const fitting = entry
     .split('|')
@@ -27,18 +32,21 @@ export function packageFor(entry: string, release: string): string | undefined {
   return fitting?.[1];
 }
 
-/** `12`; empty for testing and for other distributions, which get what the newest release does. */
+/**
+ * Returns the release number, such as `12`. It is empty for Debian testing and other distributions, which get
+ * the packages of the newest release.
+ */
 function debianRelease(): string {
   const text = readTextIfPresent('/etc/os-release') ?? '';
   return /^VERSION_ID="?(\d+)"?$/m.exec(text)?.[1] ?? '';
 }
 
-/** Those of `names` that are not fully installed; one call for all. */
+/** Returns the packages in `names` that are not fully installed, using a single dpkg-query call. */
 export async function missingPackages(names: readonly string[]): Promise<string[]> {
   if (names.length === 0) return [];
-  // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query's own placeholders
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: these placeholders are expanded by dpkg-query
   const format = '--showformat=${db:Status-Status} ${Package}\\n';
-  // Exit code 1: some names are unknown to dpkg, which is an answer too.
+  // Exit code 1 only means that dpkg does not know some of the packages.
   const { stdout } = await run('dpkg-query', ['--show', format, ...names], { okCodes: [0, 1] });
   const installed = new Set(
     stdout
@@ -50,8 +58,8 @@ export async function missingPackages(names: readonly string[]): Promise<string[
 }
 
 /**
- * Installs those of `names` that are missing; returns them. Asks neither apt nor the network when none is. Throws a
- * Problem that says what apt said.
+ * Installs the missing packages in `names` and returns them. Uses neither apt nor the network if none is
+ * missing. Throws a `Problem` with apt's error output on failure.
  */
 export async function ensurePackages(names: readonly string[]): Promise<string[]> {
   return install(await missingPackages(names));
@@ -68,7 +76,7 @@ async function install(missing: readonly string[]): Promise<string[]> {
   try {
     await aptInstall(missing);
   } catch {
-    // Most often the package lists are absent or old.
+    // The most common cause is missing or outdated package lists, so update them and retry.
     try {
       await apt(['update', '-q']);
       await aptInstall(missing);
@@ -80,9 +88,9 @@ async function install(missing: readonly string[]): Promise<string[]> {
 }
 
 /**
- * As it comes, the package lxc makes the bridge lxcbr0 with addresses and DHCP on every boot. Containers use the
- * bridges of the node, and its network is nobody's to change unasked. A file that is there already is somebody's
- * choice.
+ * By default, the lxc package creates the bridge lxcbr0 with addresses and DHCP on every boot. Disable that,
+ * because containers use the node's bridges and the installer must not change the node's network on its own.
+ * An existing config file is left as the administrator set it.
  */
 async function keepLxcBridgeAway(): Promise<void> {
   const text = '# Written by Ryokan: containers use the bridges of the node.\nUSE_LXC_BRIDGE="false"\n';
@@ -92,12 +100,13 @@ async function keepLxcBridgeAway(): Promise<void> {
 }
 
 /**
- * The package etcd-server starts a service of its own. A node runs etcd itself, and only in a cluster, so the service
- * is masked as systemctl does it. Machines that had the package before keep theirs.
+ * Masks the systemd service that the etcd-server package would start, in the same way as systemctl. A node
+ * runs etcd itself, and only when it is in a cluster. Machines that already had the package keep their
+ * service.
  */
 async function keepEtcdServiceAway(): Promise<void> {
   await symlink('/dev/null', '/etc/systemd/system/etcd.service').catch((error: unknown) => {
-    // ENOENT: there is no systemd.
+    // ENOENT means that systemd is not installed.
     if (!['EEXIST', 'ENOENT'].includes(errorCode(error))) throw error;
   });
 }
@@ -106,13 +115,13 @@ function aptInstall(names: readonly string[]): Promise<unknown> {
   return apt(['install', '-y', '-q', '--no-install-recommends', ...names]);
 }
 
-/** Another apt at work (unattended upgrades) is waited for. */
+/** Runs apt-get, waiting for any other apt process such as unattended upgrades to finish. */
 async function apt(args: readonly string[]): Promise<unknown> {
   for (const end = Date.now() + lockPatience; ; await sleep(1000)) {
     try {
       return await runApt(args);
     } catch (error) {
-      // apt waits by itself for the lock of dpkg, but not for that of the package lists.
+      // apt waits for the dpkg lock by itself, but not for the lock on the package lists.
       const isLocked = error instanceof ExecError && /Could not get lock|Unable to lock/.test(error.stderr);
       if (!isLocked || Date.now() > end) throw error;
     }
@@ -120,7 +129,7 @@ async function apt(args: readonly string[]): Promise<unknown> {
 }
 
 function runApt(args: readonly string[]): Promise<unknown> {
-  // A configuration file that differs stays as it is.
+  // Keep config files that were modified locally.
   const options = [
     `DPkg::Lock::Timeout=${lockPatience / 1000}`,
     'Dpkg::Options::=--force-confdef',

@@ -1,4 +1,4 @@
-/** Starts the daemon as a session of its own and waits until it serves. */
+/** Starts the daemon in its own session and waits until it is ready. */
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readSync, statSync, watch } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -7,18 +7,21 @@ import { daemonFlags, returnsMemory } from '@ryokan/server/host/process/heap-tun
 import { type Ready, readReady } from './node-settings.ts';
 import { inProject, note, Problem } from './terminal.ts';
 
-/** A start that takes longer is reported, and goes on (ms). */
+/** Interval at which a slow startup is reported while waiting continues. */
 const reportEvery = 60_000;
-/** After so many reports the daemon is left alone to become ready, or not. */
+/** After this many reports, stop waiting and leave the daemon running. */
 const reports = 10;
 
-/** Waits for a line before it becomes the program: until then the pid file is passed to it. */
+/**
+ * Shell wrapper that waits for a line on stdin before it execs the daemon. This allows handing over the PID
+ * file first.
+ */
 const gate = 'read -r go && exec "$@" </dev/null';
 
 /**
- * Resolves when DATA/run/ready names the new process; with undefined when the daemon still works on its start after ten
- * minutes: a busy machine, or many guests to look after, are no reason to kill it. Rejects with the last lines of its
- * log when it has ended. `pass` gets the pid before the daemon runs.
+ * Resolves when DATA/run/ready names the new process. Resolves to undefined if the daemon is still starting
+ * after ten minutes, because a busy machine or a large number of guests is no reason to kill it. Rejects with
+ * the last lines of the log if the daemon exits. `onPid` is called before the daemon starts running.
  */
 export async function startDetached(
   paths: DataPaths,
@@ -59,7 +62,8 @@ export async function startDetached(
       child.stdin?.destroy();
       child.unref();
       if (!(result instanceof Error)) return resolve(result);
-      // Undoing the start must not meet a process that still writes.
+      // Kill the daemon and wait for it to exit, so that it cannot write while the start is being rolled
+      // back.
       const runs = child.pid !== undefined && child.exitCode === null && child.signalCode === null;
       if (!runs) return reject(result);
       child.once('exit', () => reject(result)).kill('SIGKILL');
@@ -80,7 +84,7 @@ export async function startDetached(
   });
 }
 
-/** What was added to the log since `start`, its last 15 lines. */
+/** Returns the last 15 lines that were appended to the log after offset `start`. */
 function tail(path: string, start: number): string {
   const file = openSync(path, 'r');
   try {

@@ -1,4 +1,7 @@
-/** A node as seen from outside: its data folder, settings and whether it runs. */
+/**
+ * Inspects a node from outside the daemon, including its data directory, its settings and whether it is
+ * running.
+ */
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
@@ -8,21 +11,24 @@ import { Problem } from './terminal.ts';
 
 export const defaultDataDir = '/var/lib/ryokan';
 
-/** Kept in DATA/node.json; other keys of that file belong to the daemon and stay as they are. */
+/** Stored in DATA/node.json. The other keys in that file belong to the daemon and are preserved. */
 export interface NodeSettings {
   readonly node: string;
   readonly listen: string;
   readonly port: number;
 }
 
-/** What the daemon writes to DATA/run/ready once it serves. */
+/** Content of DATA/run/ready, which the daemon writes once it accepts requests. */
 export interface Ready {
   readonly url: string;
   readonly pid: number;
   readonly node: string;
 }
 
-/** Without `dataDir`, that of the environment, as for the other commands. */
+/**
+ * Returns the data paths for `dataDir`. As in the other commands, it defaults to RYOKAN_DATA and then to the
+ * default directory.
+ */
 export function pathsOf(dataDir: string | undefined): DataPaths {
   return dataPaths(resolve(dataDir ?? (process.env.RYOKAN_DATA || defaultDataDir)));
 }
@@ -31,23 +37,23 @@ export function daemonPidFile(paths: DataPaths): string {
   return join(paths.run, 'daemon.pid');
 }
 
-/** The daemon that runs on this data folder. */
+/** Returns the daemon process that is running on this data directory, if any. */
 export function runningDaemon(paths: DataPaths): ProcessId | undefined {
   return readPidFile(daemonPidFile(paths));
 }
 
-/** What the running daemon `pid` has said; undefined while it still starts. */
+/** Returns the ready file of the daemon with this `pid`, or undefined while that daemon is still starting. */
 export function readReady(paths: DataPaths, pid: number): Ready | undefined {
   try {
     const ready = JSON.parse(readTextIfPresent(paths.ready) ?? 'null') as Ready | null;
     return ready?.pid === pid ? ready : undefined;
   } catch {
-    // Not for this user to read, or in the middle of a write.
+    // The file is not readable by this user or is only partially written.
     return undefined;
   }
 }
 
-/** The settings as stored; undefined when this is no data folder yet. */
+/** Returns the stored settings, or undefined if the data directory has not been initialized. */
 export function storedSettings(paths: DataPaths): Record<string, unknown> | undefined {
   const text = readTextIfPresent(paths.nodeJson);
   if (text === undefined) return undefined;
@@ -64,7 +70,10 @@ export interface AskedSettings {
   readonly port?: string;
 }
 
-/** What was asked for now, else what is stored, else the defaults. Throws a Problem for what cannot be. */
+/**
+ * Resolves each setting from the request, then the stored value, then the default. Throws a `Problem` if a
+ * value is invalid.
+ */
 export function decideSettings(
   asked: AskedSettings,
   stored: Readonly<Record<string, unknown>> | undefined,
@@ -88,17 +97,20 @@ export function decideSettings(
   return { node, listen: asked.listen ?? (stored?.listen as string | undefined) ?? defaultListen(), port };
 }
 
-/** The host's short name, which may hold what a node name may not. */
+/** Returns the short host name, replacing characters that are not valid in a node name. */
 function defaultNodeName(): string {
   return (hostname().split('.')[0] ?? '').replace(/[^a-zA-Z0-9-]/g, '-').replace(/^-+|-+$/g, '') || 'ryokan';
 }
 
-/** All addresses: `::` takes IPv4 as well, but needs a kernel with IPv6. */
+/** Returns the wildcard address. `::` also accepts IPv4, but requires a kernel with IPv6 support. */
 function defaultListen(): string {
   return readTextIfPresent('/proc/net/if_inet6') ? '::' : '0.0.0.0';
 }
 
-/** Writes node.json when something changed. Returns the former text for an undo, undefined when nothing was written. */
+/**
+ * Writes node.json if the settings changed. Returns the previous content for rollback, or undefined if
+ * nothing was written.
+ */
 export async function storeSettings(
   paths: DataPaths,
   settings: NodeSettings,

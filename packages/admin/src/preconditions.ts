@@ -1,4 +1,4 @@
-/** What must hold before a node starts. Each check throws one clear line and changes nothing. */
+/** Preconditions for starting a node. Each check throws a one-line error and changes nothing. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { createServer, isIP } from 'node:net';
@@ -12,10 +12,13 @@ import { makeRoom } from '@ryokan/server/host/space-reserve.ts';
 import { daemonPidFile, readReady, runningDaemon, storedSettings } from './node-settings.ts';
 import { note, Problem } from './terminal.ts';
 
-/** Free bytes that a new node needs: packages, logs and the config store need room to work. */
+/** Free space that a new node needs for packages, logs and the config store. */
 const neededSpace = 500 * 1024 * 1024;
 
-/** The folder is ours or can become ours, its sockets fit, its users get there, and no node runs on it. */
+/**
+ * Checks that the data directory belongs to Ryokan or is empty, that its socket paths are short enough, that
+ * the system users can reach it, and that no node is running on it.
+ */
 export function checkDataFolder(paths: DataPaths): void {
   const tooLong = socketPathProblem(paths.root);
   if (tooLong) throw new Problem(`${tooLong}; choose a shorter --data`);
@@ -32,7 +35,7 @@ export function checkDataFolder(paths: DataPaths): void {
       `a node is already running on ${paths.root} (pid ${daemon.pid}${url ? `, ${url}` : ''})`,
     );
   }
-  // Its owner and mode are going to be set: never those of somebody's other folder.
+  // Refuse an unrelated directory, because its owner and mode are about to be changed.
   const found = foreignFiles(paths);
   if (found.length > 0) {
     throw new Problem(
@@ -41,13 +44,16 @@ export function checkDataFolder(paths: DataPaths): void {
   }
 }
 
-/** What is in a folder that is no data folder. The pid file comes first in one: it tells of a first start that goes on now, or was killed. */
+/**
+ * Returns the entries of a directory unless it is already a data directory. The PID file is created first, so
+ * its presence indicates a first start that is in progress or was killed.
+ */
 function foreignFiles(paths: DataPaths): string[] {
   const ours = storedSettings(paths) !== undefined || existsSync(daemonPidFile(paths));
   return ours ? [] : listFolder(paths.root).filter((name) => name !== basename(paths.run));
 }
 
-/** The gateway runs without root rights, so its user must be able to run this Node.js. */
+/** The gateway runs as an unprivileged user, which must be able to execute this Node.js binary. */
 export function checkNodeProgram(program = process.execPath): void {
   const closed = closedFolder(dirname(program));
   if (!closed) return;
@@ -56,7 +62,9 @@ export function checkNodeProgram(program = process.execPath): void {
   );
 }
 
-/** The topmost folder on the way to `path` which other users may not pass; undefined when they may. */
+/**
+ * Returns the outermost directory in `path` that other users cannot traverse, or undefined if there is none.
+ */
 export function closedFolder(path: string): string | undefined {
   const above = path === '/' ? undefined : closedFolder(dirname(path));
   if (above) return above;
@@ -73,7 +81,7 @@ function listFolder(path: string): string[] {
   }
 }
 
-/** The address is one of this machine and the port is free. */
+/** Checks that the address belongs to this machine and that the port is free. */
 export async function checkListen(address: string, port: number): Promise<void> {
   if (!isIP(address)) throw new Problem(`--listen takes an IP address, not '${address}'`, 2);
   const problem = await tryListen(address, port);
@@ -98,7 +106,10 @@ function tryListen(host: string, port: number): Promise<string | undefined> {
   });
 }
 
-/** `nginx (pid 12)`; undefined when the kernel does not tell. */
+/**
+ * Returns the process that listens on a port, such as `nginx (pid 12)`, or undefined if it cannot be
+ * determined.
+ */
 async function portHolder(port: number): Promise<string | undefined> {
   const sockets = await run('ss', ['-Hltnp', `sport = :${port}`]).catch(() => undefined);
   const match = /users:\(\("([^"]+)",pid=(\d+)/.exec(sockets?.stdout ?? '');
@@ -106,8 +117,8 @@ async function portHolder(port: number): Promise<string | undefined> {
 }
 
 /**
- * A new node needs room. One that exists always starts, on its reserve when the disk is full: without it nobody could delete
- * anything or shut guests down.
+ * Checks that there is enough free space for a new node. An existing node always starts, using its reserved
+ * space if the disk is full, because it is needed to delete data and shut down guests.
  */
 export async function checkSpace(paths: DataPaths): Promise<void> {
   const mib = (bytes: number) => Math.floor(bytes / 1024 / 1024);

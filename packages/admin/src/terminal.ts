@@ -1,11 +1,11 @@
-/** What commands say and how they fail: one clear line. */
+/** Output and error reporting for commands. Errors are printed as a single line. */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { ExecError } from '@ryokan/server/host/process/exec.ts';
 
-/** A reason to stop that a person can do something about; the whole message is one line. */
+/** An error that the user can act on. The message is a single line. */
 export class Problem extends Error {
   readonly exitCode: number;
   constructor(message: string, exitCode = 1) {
@@ -25,12 +25,12 @@ export function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** Progress and hints: on stderr, so that a command's result on stdout can be piped. */
+/** Prints progress or a hint to stderr, so that the result on stdout can be piped. */
 export function note(line: string): void {
   process.stderr.write(`ryokan: ${line}\n`);
 }
 
-/** Prints an error the way a person wants it and returns the exit code. Only the unexpected shows a stack. */
+/** Prints an error and returns the exit code. Only unexpected errors include a stack trace. */
 export function report(error: unknown): number {
   if (error instanceof Problem || error instanceof RyokanError || error instanceof ExecError) {
     note(error.message);
@@ -42,7 +42,7 @@ export function report(error: unknown): number {
 
 type OptionSpecs = NonNullable<ParseArgsConfig['options']>;
 
-/** Parses `--name value` options strictly; a wrong one is a Problem with exit code 2. */
+/** Parses `--name value` options strictly. Throws a `Problem` with exit code 2 for an invalid option. */
 export function parseOptions<const T extends OptionSpecs>(
   args: readonly string[],
   options: T,

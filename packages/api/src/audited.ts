@@ -1,16 +1,20 @@
-/** What the audit log keeps of a parameter. Auditors read the log without the rights on what the calls were about. */
+/**
+ * Decides how much of each parameter is recorded in the audit log. Auditors can read the log without having
+ * permissions on the objects of the logged requests.
+ */
 import type { TSchema } from '@sinclair/typebox';
 import { checkValue } from './check-value.ts';
 
 /**
- * - `hidden`: nothing. Schemas say `secret: true`: passwords, keys, tickets.
- * - `digest`: a digest, by which equal texts are recognized. Schemas say `confidential: true`: contents of files, commands in
- *   guests, notes.
- * - `text`: the value.
+ * How a parameter is recorded:
+ * - `hidden`: not at all. For schemas with `secret: true`, such as passwords, keys and tickets.
+ * - `digest`: as a digest, so that equal values can be recognized. For schemas with `confidential: true`,
+ *   such as file contents, guest commands and notes.
+ * - `text`: with its value.
  */
 export type Audited = 'hidden' | 'digest' | 'text';
 
-/** Parameters that take any text and whose text belongs in the log: names, addresses, filters, what something is for. */
+/** Free-text parameters whose value belongs in the log, such as names, addresses, filters and comments. */
 const plainTexts: ReadonlySet<string> = new Set([
   ...[
     'archive',
@@ -57,7 +61,10 @@ const plainTexts: ReadonlySet<string> = new Set([
   ...['statusfilter', 'typefilter', 'userfilter'],
 ]);
 
-/** Undefined for a parameter that takes any text and about which nobody has decided: it has to be marked, or named above. */
+/**
+ * Returns how a parameter is recorded, or undefined for an unclassified free-text parameter. Such a parameter
+ * must be marked in its schema or added to `plainTexts`.
+ */
 export function decidedAudit(name: string, schema: TSchema): Audited | undefined {
   if (schema.secret === true) return 'hidden';
   if (schema.confidential === true) return 'digest';
@@ -66,7 +73,7 @@ export function decidedAudit(name: string, schema: TSchema): Audited | undefined
 
 export const auditedAs = (name: string, schema: TSchema): Audited => decidedAudit(name, schema) ?? 'digest';
 
-/** Whatever accepts one of these can hold a password. */
+/** A parameter that accepts one of these samples could hold a password. */
 const samples = ['Any text, with: "signs" & blanks', 'NAME=any text with blanks'];
 const known = new WeakMap<TSchema, boolean>();
 

@@ -1,7 +1,8 @@
 /**
- * Checks and converts one value against one schema, with the error texts that clients of the public API match on.
- * Own code and not Ajv, because the wire's rules (0/1 booleans, numbers as text, `-list` formats, property strings)
- * and its texts are the product's contract; results are checked with Ajv in tests.
+ * Validates and converts a single value against a schema, producing the error messages that clients of the
+ * public API match on. Ajv is not used here because the wire format (0/1 booleans, numbers as strings,
+ * `-list` formats, property strings) and the messages are part of the API contract. Tests do use Ajv to
+ * validate results.
  */
 import type { TSchema } from '@sinclair/typebox';
 import { checkFormat } from './schema/formats.ts';
@@ -11,7 +12,7 @@ import { type AnyText, msg } from './text.ts';
 export type Checked = { readonly value: unknown; readonly error?: undefined } | { readonly error: AnyText };
 
 export interface CheckOptions {
-  /** Inside property strings on/yes/true and off/no/false are booleans too. */
+  /** In a property string, on/yes/true and off/no/false are also accepted as booleans. */
   readonly inPropertyString?: boolean;
 }
 
@@ -110,7 +111,7 @@ function stringError(schema: TSchema, text: string): AnyText | undefined {
 
 const compiled = new Map<string, RegExp>();
 
-/** Patterns hold for the whole text, whether they say so or not. */
+/** Compiles a pattern so that it must match the whole string, even if it has no anchors. */
 function anchored(pattern: string): RegExp {
   let regex = compiled.get(pattern);
   if (!regex) {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ApiError, createClient, encodeParams, fillPath } from './client.ts';
 import type { Method } from './method.ts';
 
-/** A real HTTP server that answers by path and remembers the last request. */
+/** A real HTTP server that responds based on the path and records the last request. */
 let server: Server;
 let baseUrl = '';
 let last: { method: string; url: string; headers: IncomingMessage['headers']; body: string };

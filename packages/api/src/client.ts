@@ -1,20 +1,20 @@
 /**
- * Typed client of the REST API for browsers and Node (fetch only): path, verb, parameters and result come from a
- * method record.
+ * Typed REST API client for browsers and Node.js, using only fetch. The path, HTTP method, parameters and
+ * result type come from the method definition.
  */
 import { type ErrorBody, textsOfBody } from './error-body.ts';
 import { type ErrorCode, inEnglish, RyokanError } from './errors.ts';
 import type { Method, ParamsOf, ResultOf, Verb } from './method.ts';
 import { type AnyText, msg } from './text.ts';
 
-/** An answer with an error status, or no answer at all (`status` 0). */
+/** An error response, or a failure to get any response (`status` 0). */
 export class ApiError extends RyokanError {
   readonly status: number;
-  /** One text per parameter that was refused. */
+  /** Error message for each rejected parameter. */
   readonly errors: Readonly<Record<string, string>>;
-  /** The same with their IDs, where the server sent them. */
+  /** Like `errors`, but with message IDs if the server sent them. */
   readonly texts: Readonly<Record<string, AnyText>>;
-  /** `code`: as the server sent it; without one the status says what it can. */
+  /** `code` is the error code sent by the server. If there is none, it is derived from the HTTP status. */
   constructor(
     status: number,
     message: AnyText,
@@ -41,21 +41,27 @@ function codeOf(status: number): ErrorCode {
 export type ParamValue = string | number | boolean | readonly (string | number)[] | null | undefined;
 export type Params = Readonly<Record<string, ParamValue>>;
 
-/** What stands around `data` in an answer. */
+/** The response object that wraps `data`. */
 export interface Envelope<T> {
   readonly data: T;
-  /** Number of rows there are, where the answer holds a part of them. */
+  /** Total number of rows, if the response contains only some of them. */
   readonly total?: number;
 }
 
 export interface ClientOptions {
-  /** Scheme, host and port without a path; empty for the page's own origin. */
+  /** Scheme, host and port, without a path. Empty for the page's own origin. */
   readonly baseUrl?: string;
-  /** Headers of each call: `Authorization` for tokens, nothing for a browser's cookie. */
+  /**
+   * Returns headers for each request, such as `Authorization` for an API token. Not needed for a browser's
+   * cookie login.
+   */
   readonly headers?: () => Record<string, string>;
-  /** The CSRF token that goes with a ticket; undefined without a login. */
+  /** Returns the CSRF token that belongs to the ticket, or undefined if not logged in. */
   readonly csrf?: () => string | undefined;
-  /** Told of every 401, so that the UI can ask for a login; with the CSRF token at the time of the call. */
+  /**
+   * Called on every 401 so that the UI can ask the user to log in. Receives the CSRF token that was current
+   * when the request was sent.
+   */
   readonly onUnauthenticated?: (csrf: string | undefined) => void;
   readonly fetch?: typeof fetch;
 }
@@ -65,15 +71,15 @@ export interface CallOptions {
 }
 
 export interface Client {
-  /** Calls a method; throws ApiError. */
+  /** Calls an API method. Throws `ApiError` on failure. */
   call<M extends Method>(method: M, params: ParamsOf<M>, options?: CallOptions): Promise<ResultOf<M>>;
-  /** Like `call`, with the answer's `total`. */
+  /** Like `call`, but also returns the response's `total`. */
   callWithTotal<M extends Method>(
     method: M,
     params: ParamsOf<M>,
     options?: CallOptions,
   ): Promise<Envelope<ResultOf<M>>>;
-  /** A call by verb and path template; for what has no record. */
+  /** Sends a request by HTTP method and path template, for endpoints that have no method definition. */
   request<T>(verb: Verb, path: string, params?: Params, options?: CallOptions): Promise<Envelope<T>>;
 }
 
@@ -108,7 +114,7 @@ async function exchange<T>(
     signal: call.signal ?? null,
     credentials: 'same-origin',
   };
-  // A form as text, not a stream: the server wants a Content-Length.
+  // Send the form as a string instead of a stream, because the server requires a Content-Length.
   if (!inQuery && fields.size > 0) {
     headers['Content-Type'] = 'application/x-www-form-urlencoded; charset=UTF-8';
     init.body = fields.toString();
@@ -128,7 +134,7 @@ async function exchange<T>(
   return (await response.json()) as Envelope<T>;
 }
 
-/** Puts `{name}` fragments into a path; `rest` are the parameters that did not go into it. */
+/** Substitutes the `{name}` placeholders in a path. `rest` holds the remaining parameters. */
 export function fillPath(template: string, params: Params): { path: string; rest: Params } {
   const rest: Record<string, ParamValue> = { ...params };
   const path = template.replace(/\{([^}]+)\}/g, (_, name: string) => {
@@ -142,7 +148,7 @@ export function fillPath(template: string, params: Params): { path: string; rest
   return { path, rest };
 }
 
-/** Booleans as 1 and 0, arrays as repeated keys, nothing for null and undefined. */
+/** Encodes booleans as 1 and 0 and arrays as repeated keys. Omits null and undefined. */
 export function encodeParams(params: Params): URLSearchParams {
   const fields = new URLSearchParams();
   for (const [key, value] of Object.entries(params)) {
@@ -158,13 +164,13 @@ async function errorOf(response: Response): Promise<ApiError> {
   return apiError(response.status, response.statusText, await response.text().catch(() => ''));
 }
 
-/** The error of an answer, from its status line and body. */
+/** Builds an `ApiError` from the status line and body of a response. */
 export function apiError(status: number, reason: string, body: string): ApiError {
   let read: Partial<ErrorBody> = {};
   try {
     read = (JSON.parse(body) as Partial<ErrorBody> | null) ?? {};
   } catch {
-    // Not JSON: a 401 has no body, a proxy in between may send HTML. The reason phrase says enough.
+    // The body is not JSON. A 401 has no body, and a proxy may send HTML. Fall back to the reason phrase.
   }
   const { message, errors } = textsOfBody(read);
   return new ApiError(status, message ?? (reason || `HTTP ${status}`), errors, { code: read.code });

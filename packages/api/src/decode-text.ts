@@ -1,14 +1,17 @@
-/** Text files as people and their programs save them: UTF-8 or UTF-16, with or without a byte order mark. */
+/** Decodes user-supplied text files in UTF-8 or UTF-16, with or without a byte order mark. */
 
 /**
- * The text without its byte order mark. Bytes that are no characters in the file's encoding become U+FFFD, so that the
- * caller can tell where a text of another code page was given.
+ * Returns the text without its byte order mark. Invalid bytes become U+FFFD, so that the caller can detect a
+ * file in another encoding.
  */
 export function decodeText(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
-/** Without a mark, a NUL beside the first character tells: no text file begins with a NUL, or has one in its second place. */
+/**
+ * Without a byte order mark, a NUL in one of the first two bytes indicates UTF-16, because a UTF-8 text file
+ * has no NUL there.
+ */
 function encodingOf([first, second]: Uint8Array): string {
   if (first === undefined || second === undefined) return 'utf-8';
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';

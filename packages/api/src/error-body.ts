@@ -1,10 +1,10 @@
-/** What an answer says of an error, apart from `data`: written by the server, read by every client. */
+/** The error fields of a response, alongside `data`. The server writes them and all clients read them. */
 import { type ErrorCode, inEnglish, messageOf, ParameterError, RyokanError } from './errors.ts';
 import { type AnyText, Text, textOfWire, type WireText } from './text.ts';
 
 export interface ErrorBody {
   readonly message: string;
-  /** One text per parameter, as clients of the public API read them. */
+  /** Error message for each parameter, in the form that clients of the public API expect. */
   readonly errors?: Readonly<Record<string, string>>;
   readonly code?: ErrorCode;
   /** `message` with its ID and values. */
@@ -25,7 +25,7 @@ export function errorBody(error: unknown): ErrorBody {
   };
 }
 
-/** Texts by field, as answers carry them. */
+/** Converts messages by parameter name to the `errors` and `errorTexts` fields of a response. */
 export function errorFields(
   errors: Readonly<Record<string, AnyText>>,
 ): Required<Pick<ErrorBody, 'errors'>> & Pick<ErrorBody, 'errorTexts'> {
@@ -38,7 +38,7 @@ export function errorFields(
   };
 }
 
-/** The texts of an error that was received: with their IDs where the server sent them. */
+/** Extracts the messages from an error response, with their IDs if the server sent them. */
 export function textsOfBody(body: Partial<ErrorBody>): {
   message: AnyText | undefined;
   errors: Readonly<Record<string, AnyText>>;

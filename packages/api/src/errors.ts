@@ -1,6 +1,6 @@
 /**
- * Errors with a stable code, a text that a person can act on and the HTTP status they map to.
- * The public API answers "not found" with 500 and text (client-facing habit of Proxmox VE); clients match on the texts.
+ * Errors with a stable code, an actionable message and a corresponding HTTP status. Like Proxmox VE, the
+ * public API reports "not found" as status 500 with a message, and clients match on the messages.
  */
 import { type AnyText, msg, Text } from './text.ts';
 
@@ -23,9 +23,9 @@ export type ErrorCode =
 
 export class RyokanError extends Error {
   readonly code: ErrorCode;
-  /** Values a person needs to act: ids, paths, sizes. Never secrets. */
+  /** Values that help the user act on the error, such as IDs, paths and sizes. Must not contain secrets. */
   readonly context: Readonly<Record<string, string | number>>;
-  /** The message with its ID, for clients that show it in another language. */
+  /** The message with its ID, for clients that translate it. */
   readonly text: Text | undefined;
   constructor(
     code: ErrorCode,
@@ -42,10 +42,10 @@ export class RyokanError extends Error {
 
 const verificationFailed = msg('parameter.failed')`Parameter verification failed.`;
 
-/** Wrong parameters: one text per parameter name. */
+/** Reports invalid parameters, with one message per parameter name. */
 export class ParameterError extends RyokanError {
   readonly errors: Readonly<Record<string, string>>;
-  /** The same with their IDs. */
+  /** Like `errors`, but with message IDs. */
   readonly texts: Readonly<Record<string, AnyText>>;
   constructor(errors: Readonly<Record<string, AnyText>>, message: AnyText = verificationFailed) {
     super('parameter', message);
@@ -54,7 +54,7 @@ export class ParameterError extends RyokanError {
   }
 }
 
-/** Texts by parameter, without their IDs. */
+/** Converts messages by parameter name to plain English strings without IDs. */
 export const inEnglish = (texts: Readonly<Record<string, AnyText>>): Record<string, string> =>
   Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, String(text)]));
 
@@ -76,29 +76,38 @@ const statusByCode: Readonly<Record<ErrorCode, number>> = {
   failed: 500,
 };
 
-/** The HTTP status of an error; 500 for anything unexpected. */
+/** Returns the HTTP status for an error, or 500 if the error is unexpected. */
 export function httpStatus(error: unknown): number {
   return error instanceof RyokanError ? statusByCode[error.code] : 500;
 }
 
-/** The English text of anything thrown. */
+/** Returns the English message of any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The text of anything thrown, with its ID where it has one. */
+/** Returns the message of any thrown value, with its ID if it has one. */
 export function textOf(error: unknown): AnyText {
   return error instanceof RyokanError && error.text ? error.text : messageOf(error);
 }
 
-/** Text IDs of refused confirmations: the connection is older than the change, or the change has not taken effect yet. */
+/**
+ * Message IDs for a confirmation that was rejected because the connection predates the change or the change
+ * has not taken effect yet.
+ */
 const tooEarly: ReadonlySet<string | undefined> = new Set(['network.oldConnection', 'network.stillLoading']);
 
-/** Nothing was changed. The client repeats the call over a new connection. */
+/**
+ * Returns true if a confirmation came too early. Nothing was changed, and the client should retry over a new
+ * connection.
+ */
 export const isTooEarly = (error: unknown): boolean =>
   error instanceof RyokanError && tooEarly.has(error.text?.id);
 
-/** A client's digest is not that of what it wants to change; the wording is what clients look for. */
+/**
+ * Returns the error for a client digest that does not match the current config. Clients match on this
+ * wording.
+ */
 export function digestMismatch(): RyokanError {
   return new RyokanError(
     'conflict',
@@ -106,7 +115,7 @@ export function digestMismatch(): RyokanError {
   );
 }
 
-/** The caller lacks a privilege; the wording is what clients expect. */
+/** Returns the error for a missing privilege. Clients match on this wording. */
 export function forbidden(path: string, privileges: readonly string[]): RyokanError {
   return new RyokanError(
     'forbidden',

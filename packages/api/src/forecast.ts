@@ -1,19 +1,19 @@
-/** When a storage will be full, from its space over time. */
+/** Predicts when a storage will be full from its usage history. */
 
 export interface SpacePoint {
   /** Seconds since the epoch. */
   readonly time: number;
-  /** Bytes. */
+  /** Used space in bytes. */
   readonly used: number;
 }
 
 const daySeconds = 86_400;
-/** A growth of some hours says nothing about months. */
+/** A few hours of growth are not enough to predict months. */
 const leastDays = 2;
 
 /**
- * Days until `free` bytes are used up at the pace of the points, by a straight line through them. Undefined while there are
- * too few days of them, or when the storage does not grow.
+ * Returns the number of days until `free` bytes are used up, based on a linear regression over the points.
+ * Returns undefined if they cover too few days or the usage is not growing.
  */
 export function daysUntilFull(points: readonly SpacePoint[], free: number): number | undefined {
   const [first, last] = [points[0], points.at(-1)];

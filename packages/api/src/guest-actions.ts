@@ -1,6 +1,6 @@
 /**
- * Which action a guest allows in which state: one table for server, CLI and Web UI. What is not allowed carries a
- * reason, as a stable key (for translation) and as an English text.
+ * Defines which actions a guest allows in each state, in one table shared by the server, CLI and Web UI. A
+ * disallowed action comes with a reason, both as a stable key for translation and as English text.
  */
 export const guestActionNames = [
   'start',
@@ -22,15 +22,21 @@ export const guestActionNames = [
 
 export type GuestAction = (typeof guestActionNames)[number];
 
-/** What decides about actions; the fields are those of `status/current` and `/cluster/resources`. */
+/**
+ * The state that determines the allowed actions. The fields match those of `status/current` and
+ * `/cluster/resources`.
+ */
 export interface GuestState {
-  /** `running`, `stopped` or, in resource lists, one of QEMU's run states; absent or `unknown`: not known. */
+  /**
+   * `running`, `stopped` or, in resource lists, a QEMU run state. Undefined or `unknown` if the state is not
+   * known.
+   */
   readonly status?: string;
-  /** QEMU's own run state when it runs: `running`, `paused`, `prelaunch`, `io-error`, `suspended`, … */
+  /** QEMU run state of a running VM, such as `running`, `paused`, `prelaunch`, `io-error` or `suspended`. */
   readonly qmpstatus?: string;
-  /** Of a container: all its processes stand still. */
+  /** Set for a container whose processes are frozen. */
   readonly frozen?: boolean | 0 | 1;
-  /** Lock of the configuration: `backup`, `migrate`, `suspended`, … */
+  /** Config lock, such as `backup`, `migrate` or `suspended`. */
   readonly lock?: string;
   readonly template?: boolean | 0 | 1;
   readonly protection?: boolean | 0 | 1;
@@ -59,22 +65,22 @@ export interface ActionReason {
 export interface ActionState {
   readonly action: GuestAction;
   readonly allowed: boolean;
-  /** Present exactly when the action is not allowed. */
+  /** Set if and only if the action is not allowed. */
   readonly reason?: ActionReason;
 }
 
 interface ActionRule {
-  /** Power states in which the action makes sense. */
+  /** Power states in which the action is allowed. */
   readonly from: readonly PowerState[];
-  /** Locks under which it is possible all the same. */
+  /** Locks that do not block the action. */
   readonly locks?: readonly string[];
-  /** True: also for templates. */
+  /** The action is also allowed for templates. */
   readonly template?: true;
-  /** True: refused while the guest is protected. */
+  /** The action is blocked while the guest is protected. */
   readonly guarded?: true;
 }
 
-/** QEMU states in which the virtual CPUs stand still and `resume` makes sense. */
+/** QEMU run states in which the vCPUs are stopped and `resume` applies. */
 const pausedStates: ReadonlySet<string> = new Set([
   'paused',
   'suspended',
@@ -84,8 +90,8 @@ const pausedStates: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * `suspended` is the lock of a guest whose memory was saved to disk: it is stopped, and start or resume bring it back.
- * A console stays open whatever lock there is, since it changes nothing of the configuration.
+ * The `suspended` lock marks a guest whose memory was saved to disk. Such a guest is stopped, and both start
+ * and resume wake it up. The console is available under any lock, because it does not change the config.
  */
 export const actionRules: Readonly<Record<GuestAction, ActionRule>> = {
   start: { from: ['stopped', 'hibernated'], locks: ['suspended'] },
@@ -96,19 +102,18 @@ export const actionRules: Readonly<Record<GuestAction, ActionRule>> = {
   suspend: { from: ['running'] },
   resume: { from: ['paused', 'hibernated'], locks: ['suspended'] },
   console: { from: ['running', 'paused'], locks: ['*'] },
-  /** Taking, changing and removing snapshots. */
+  /** Creating, updating and deleting snapshots. */
   snapshot: { from: ['running', 'paused', 'stopped'] },
   rollback: { from: ['running', 'paused', 'stopped'] },
   clone: { from: ['running', 'paused', 'stopped'], template: true },
-  /** To another node. */
   migrate: { from: ['running', 'paused', 'stopped'], template: true },
-  /** Making a template of it. */
+  /** Converting the guest to a template. */
   template: { from: ['stopped'] },
   edit: { from: ['running', 'paused', 'stopped', 'hibernated', 'unknown'], template: true },
   remove: { from: ['stopped'], template: true, guarded: true },
 };
 
-/** The power state behind the API's `status`, `qmpstatus` and `lock`. */
+/** Derives the power state from the API fields `status`, `qmpstatus` and `lock`. */
 export function powerState(state: GuestState): PowerState {
   if (state.status === undefined || state.status === 'unknown') return 'unknown';
   if (state.status === 'stopped') return state.lock === 'suspended' ? 'hibernated' : 'stopped';
@@ -116,12 +121,15 @@ export function powerState(state: GuestState): PowerState {
   return pausedStates.has(state.qmpstatus ?? state.status) ? 'paused' : 'running';
 }
 
-/** Every action with whether it is allowed now, in the order of `guestActionNames`. */
+/** Returns every action and whether it is currently allowed, in the order of `guestActionNames`. */
 export function guestActions(state: GuestState): ActionState[] {
   return guestActionNames.map((action) => guestAction(action, state));
 }
 
-/** One action: allowed, or why not. The first hindrance counts, the most lasting one first. */
+/**
+ * Returns whether an action is allowed, or the reason why not. If several reasons apply, the most permanent
+ * one is reported.
+ */
 export function guestAction(action: GuestAction, state: GuestState): ActionState {
   const rule = actionRules[action];
   const power = powerState(state);

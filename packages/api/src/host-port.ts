@@ -1,6 +1,6 @@
-/** Where people write a host as `pve1`, `10.0.0.1:8006` or `[fd00::1]:8006`. */
+/** Parses a host as users enter it, such as `pve1`, `10.0.0.1:8006` or `[fd00::1]:8006`. */
 
-/** The usual port of the API. */
+/** Default port of the API. */
 const apiPort = 8006;
 
 export function splitHostPort(text: string): { readonly address: string; readonly port: number } {

@@ -1,4 +1,6 @@
-/** From what an import recognised, and what the caller chose, to the parameters of the call that creates the guest. */
+/**
+ * Combines the detected import metadata with the caller's choices into the parameters for creating the guest.
+ */
 import type { ResultOf } from './method.ts';
 import type { importMetadata } from './methods/storage/storage-import.ts';
 
@@ -6,31 +8,31 @@ export type ImportMetadata = ResultOf<typeof importMetadata>;
 
 export interface ImportChoices {
   readonly vmid: number | string;
-  /** Storage of the disks that have none of their own. */
+  /** Default storage for disks. */
   readonly storage: string;
-  /** Format of the disks that have none of their own; the storage's default when absent. */
+  /** Default format for disks. If undefined, the storage's default applies. */
   readonly format?: string;
-  /** By configuration key; `skip` leaves the disk out. */
+  /** Overrides by config key. `skip` omits the disk. */
   readonly disks?: Readonly<Record<string, { storage?: string; format?: string; skip?: boolean }>>;
-  /** Bridge of the network devices that have none of their own; without one they are on QEMU's user network. */
+  /** Default bridge for network devices. A device without any bridge uses QEMU user networking. */
   readonly bridge?: string;
   readonly nets?: Readonly<Record<string, { bridge?: string; model?: string; skip?: boolean }>>;
   /** Give the network devices new MAC addresses. */
   readonly newMacs?: boolean;
   /**
-   * Put SCSI disks on SATA, where every system finds them, and make the SCSI controller virtio: once the guest has the
-   * drivers, its disks move there.
+   * Attach SCSI disks to SATA, which every OS supports, and switch the SCSI controller to virtio. The disks
+   * can move to that controller once the guest has the drivers.
    */
   readonly prepareVirtio?: boolean;
-  /** Options that are set whatever was recognised. */
+  /** Options that override the detected values. */
   readonly options?: Readonly<Record<string, string | number>>;
 }
 
-/** Processor where nothing is said: what a new guest gets too. */
+/** CPU type if none is specified. New guests get the same default. */
 const defaultCpu = 'x86-64-v2-AES';
 const gibibyte = 1024 ** 3;
 
-/** Parameters for POST /nodes/{node}/qemu, without the node. */
+/** Returns the parameters for POST /nodes/{node}/qemu, except `node`. */
 export function planImport(metadata: ImportMetadata, choices: ImportChoices): Record<string, string> {
   const renamed = choices.prepareVirtio ? sataKeys(metadata) : new Map<string, string>();
   const keyOf = (key: string) => renamed.get(key) ?? key;
@@ -53,7 +55,7 @@ export function planImport(metadata: ImportMetadata, choices: ImportChoices): Re
   return params;
 }
 
-/** New places for disks and CD drives on SCSI, as far as SATA has any. */
+/** Maps the keys of SCSI disks and CD drives to free SATA slots, as long as slots are left. */
 function sataKeys(metadata: ImportMetadata): Map<string, string> {
   const present = [...Object.keys(metadata.disks), ...Object.keys(metadata['create-args'])];
   const free = Array.from({ length: 6 }, (_, index) => `sata${index}`).filter(

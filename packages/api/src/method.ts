@@ -1,33 +1,38 @@
 /**
- * One record per API method. REST, CLI, OpenAPI, the typed client and the forms of the Web UI all derive
- * from these records; nothing else describes an operation.
+ * Each API method has one definition. The REST API, CLI, OpenAPI document, typed client and Web UI forms are
+ * all derived from these definitions, which are the only description of an operation.
  */
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
 import type { Privilege } from './privileges.ts';
 
 /**
- * Header of calls that give or take away a login. With the value `cookie` the ticket goes into a cookie that scripts
- * cannot read; without the header it goes into the body, as in the public API.
+ * Request header for calls that start or end a session. With the value `cookie`, the ticket is sent in a
+ * cookie that scripts cannot read. Without the header, it is sent in the body, as in the public API.
  */
 export const sessionHeader = 'Ryokan-Session';
 
 /**
- * Header of clients that confirm changes of the firewall rules of nodes: with the value `1`, such a change is reverted unless it is
- * confirmed over a new connection. Other clients of the public API know of no confirmation.
+ * Request header sent by clients that can confirm changes to a node's firewall rules. With the value `1`,
+ * such a change is reverted unless it is confirmed over a new connection. Other clients of the public API do
+ * not support confirmation.
  */
 export const confirmsHeader = 'Ryokan-Confirms';
 
-/** Header of the command line: seconds between the boot and the login over a network that it is used in. */
+/**
+ * Request header that the CLI sends when it runs in a remote login session. The value is the start time of
+ * that session in seconds since boot.
+ */
 export const loginHeader = 'Ryokan-Login';
 
 export type Verb = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
 /**
- * Permission to call a method. `{param}` in a path is replaced by the value of that parameter.
- * - `user: 'world'`: no login needed; `'all'`: any login, the handler filters what it returns;
- *   `'root'`: root@pam itself (not its tokens).
- * - `perm`: all of `privs` (one of them with `any`) on the ACL path. With `ifParam` nobody meets the rule unless
- *   that parameter was given.
+ * Permission required to call a method. `{param}` in a path is replaced by the value of that parameter.
+ * - `user: 'world'`: no login is required.
+ * - `user: 'all'`: any logged-in user may call it, and the handler filters the result.
+ * - `user: 'root'`: only root@pam itself, not its API tokens.
+ * - `perm`: requires all of `privs` on the ACL path, or one of them if `any` is set. With `ifParam`, the rule
+ *   can only be satisfied if that parameter is given.
  */
 export type Permission =
   | { readonly user: 'world' | 'all' | 'root' }
@@ -37,16 +42,21 @@ export type Permission =
       readonly any?: true;
       readonly ifParam?: string;
     }
-  /** May hand out rights on an ACL path: Permissions.Modify there, or the allocating privilege of its kind. */
+  /**
+   * The caller may grant permissions on this ACL path, which requires Permissions.Modify there or the
+   * allocate privilege for that kind of path.
+   */
   | { readonly modifyPath: string }
   /** The caller is the user named by this parameter. */
   | { readonly self: string }
-  /** The privileges on /access/realm/<realm of the user named by this parameter>. */
+  /**
+   * Requires the privileges on `/access/realm/<realm>`, for the realm of the user named by this parameter.
+   */
   | { readonly realmOf: string; readonly privs: readonly Privilege[] }
   /**
-   * One of the privileges on /access/groups, or on /access/groups/<group> of a group that the user named by this
-   * parameter is in. With `groups` the parameter `groups` counts too: each group in it must be the caller's to manage;
-   * on `create`, where the user is in no group yet, it is all that counts.
+   * Requires one of the privileges on /access/groups, or on `/access/groups/<group>` for a group of the user
+   * named by this parameter. If `groups` is set, the caller must also manage each group in the request's
+   * `groups` parameter. With `create`, the user has no groups yet, so only that parameter is checked.
    */
   | {
       readonly userGroup: string;
@@ -58,36 +68,39 @@ export type Permission =
 
 /** How a method appears on the command line. */
 export interface CliCommand {
-  /** Command and subcommand as people type them: `qm start`. */
+  /** Command and subcommand as the user types them, such as `qm start`. */
   readonly command: string;
-  /** Parameters taken by position, in order. */
+  /** Positional parameters, in order. */
   readonly args?: readonly string[];
-  /** Other spellings of the subcommand. */
+  /** Alternative names of the subcommand. */
   readonly aliases?: readonly string[];
   /** Columns of a list result in text output, in order. */
   readonly columns?: readonly string[];
 }
 
 export interface Method<P extends TObject = TObject, R extends TSchema = TSchema> {
-  /** Stable id, also the OpenAPI operationId: `qemu.start`. */
+  /** Stable ID such as `qemu.start`, also used as the OpenAPI operationId. */
   readonly id: string;
   readonly verb: Verb;
-  /** Path below /api2/json with `{param}` fragments. */
+  /** Path below /api2/json, with `{param}` placeholders. */
   readonly path: string;
   readonly description: string;
   /**
-   * All parameters, those of the path included. `secret: true` (passwords, keys) and `confidential: true` (contents of
-   * files, commands, notes) keep their text out of the audit log: see audited.ts. Who adds a parameter that takes any
-   * text decides.
+   * All parameters, including path parameters. `secret: true` (passwords, keys) and `confidential: true`
+   * (file contents, commands, notes) keep a value out of the audit log. Every new free-text parameter must be
+   * classified, see audited.ts.
    */
   readonly params: P;
   readonly returns: R;
   readonly permission: Permission;
-  /** Forward to the node that this parameter names; without `check-node` the node that was called answers. */
+  /**
+   * Forwards the request to the node named by this parameter. If `check-node` is omitted, the node that
+   * received the request handles it.
+   */
   readonly proxyTo?: 'node' | 'check-node';
   /**
-   * Runs as a task and answers with its UPID. `id` names the parameter that stands in the UPID's id field. With the parameter
-   * `when.param`, the task has another type.
+   * The method runs as a task and returns its UPID. `id` names the parameter whose value goes into the UPID's
+   * ID field. If the parameter `when.param` is set, the task type is `when.type` instead.
    */
   readonly task?: {
     readonly type: string;
@@ -95,21 +108,27 @@ export interface Method<P extends TObject = TObject, R extends TSchema = TSchema
     readonly when?: { readonly param: string; readonly type: string };
   };
   /**
-   * `documents`: the handler changes documents of the configuration store and nothing else, so that a dry run can try
-   * it out. Without this a dry run of a method that is no task ends with the check of rights and parameters.
+   * `documents` means that the handler changes only documents in the config store, so a dry run can execute
+   * it. Otherwise, a dry run of a method that is not a task only checks permissions and parameters.
    */
   readonly dryRun?: 'documents';
-  /** Names the parameter that takes `auto` for a new guest's VMID: the server then chooses a free one. */
+  /**
+   * Name of the VMID parameter that accepts `auto`, in which case the server picks a free VMID for the new
+   * guest.
+   */
   readonly assigns?: string;
-  /** False: an API token cannot call it. */
+  /** Set to false if API tokens may not call the method. */
   readonly allowToken?: false;
-  /** True: gives or takes away a login, in the body or in a cookie, as the header `sessionHeader` says. */
+  /**
+   * The method starts or ends a session. The `sessionHeader` header selects whether the ticket is sent in the
+   * body or in a cookie.
+   */
   readonly session?: true;
-  /** True: unknown parameters pass through instead of being refused. */
+  /** Unknown parameters are passed through instead of being rejected. */
   readonly openParams?: true;
-  /** True: not an operation of the public Proxmox VE API but ours. */
+  /** The method is a Ryokan extension and not part of the public Proxmox VE API. */
   readonly extension?: true;
-  /** Handled by the transport in a special way. */
+  /** Selects special handling in the transport layer. */
   readonly transport?: 'upload' | 'websocket' | 'events';
   readonly cli?: CliCommand;
 }
@@ -119,7 +138,10 @@ export type ResultOf<M extends Method> = Static<M['returns']>;
 
 const registry = new Map<string, Method>();
 
-/** Declares a method and enters it into the registry. Throws when the id or the path and verb are taken. */
+/**
+ * Defines a method and adds it to the registry. Throws if its ID or its combination of HTTP method and path
+ * is already taken.
+ */
 export function defineMethod<P extends TObject, R extends TSchema>(method: Method<P, R>): Method<P, R> {
   const key = `${method.verb} ${method.path}`;
   for (const other of registry.values()) {
@@ -131,7 +153,10 @@ export function defineMethod<P extends TObject, R extends TSchema>(method: Metho
   return method;
 }
 
-/** Every method defined so far, in order of definition. Import `methods/index.ts` first to have all. */
+/**
+ * Returns the methods defined so far, in definition order. Import `methods/index.ts` first to get all of
+ * them.
+ */
 export function allMethods(): Method[] {
   return [...registry.values()];
 }

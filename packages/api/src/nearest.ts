@@ -1,4 +1,4 @@
-/** The candidates that a mistyped word probably meant, nearest first. */
+/** Returns spelling suggestions for a mistyped word, best match first. */
 export function nearest(word: string, candidates: readonly string[], limit = 3): string[] {
   const allowed = Math.max(1, Math.floor(word.length / 3));
   return candidates
@@ -12,7 +12,10 @@ export function nearest(word: string, candidates: readonly string[], limit = 3):
     .map((one) => one.candidate);
 }
 
-/** Insertions, deletions, replacements and swaps of neighbours (optimal string alignment). */
+/**
+ * Returns the optimal string alignment distance, which counts insertions, deletions, substitutions and
+ * transpositions of adjacent characters.
+ */
 function editDistance(a: string, b: string): number {
   let before: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, j) => j);

@@ -1,10 +1,10 @@
-/** Parameter and result schemas as JSON Schema 2020-12, the dialect of OpenAPI 3.1. */
+/** Converts parameter and result schemas to JSON Schema 2020-12, the dialect that OpenAPI 3.1 uses. */
 import { propertyStringFields } from './schema/property-string.ts';
 import type { TObject, TSchema } from './schema/types.ts';
 
 export type Json = Record<string, unknown>;
 
-/** A schema as JSON Schema 2020-12: our own keywords become texts or `x-` keywords. */
+/** Converts a schema to JSON Schema 2020-12. Custom keywords become description text or `x-` extensions. */
 export function toJsonSchema(schema: TSchema): Json {
   if (schema.type === 'object' && schema.properties) {
     const object = schema as unknown as TObject;
@@ -37,13 +37,13 @@ function plainKeywords(schema: TSchema): Json {
   return converted;
 }
 
-/** Keywords that only our own code reads. */
+/** Internal keywords, which are omitted from the OpenAPI document. */
 const ownKeywords = new Set(['confidential', 'family', 'renderer', 'propertyString']);
 
-/** Own keywords that readers of the document need, as OpenAPI wants extensions named. */
+/** Maps the custom keywords that API consumers need to their OpenAPI extension names. */
 const extensionNames: Readonly<Record<string, string>> = {
   requires: 'x-requires',
-  // Fields of property strings, see schema/property-string.ts.
+  // Keywords on property string fields. See schema/property-string.ts.
   defaultKey: 'x-default-key',
   alias: 'x-alias',
   keyAlias: 'x-key-alias',
@@ -57,7 +57,10 @@ function described(text: string | undefined): Json {
   return text ? { description: text } : {};
 }
 
-/** An object schema of parameters; numbered families become one pattern each. `open`: more keys may come. */
+/**
+ * Builds an object schema from parameters. Each numbered family (`net0`, `net1`, ...) becomes one pattern
+ * property. If `open` is true, additional properties are allowed.
+ */
 export function objectSchema(
   properties: Record<string, TSchema>,
   required: readonly string[],
@@ -83,12 +86,12 @@ export function objectSchema(
 
 interface Family {
   readonly name: string;
-  /** Highest number. */
+  /** Highest index in the family. */
   readonly last: number;
   readonly schema: TSchema;
 }
 
-/** Takes the numbered families (`family` keyword) out of properties. */
+/** Separates numbered families, which carry the `family` keyword, from ordinary properties. */
 export function splitFamilies(properties: Record<string, TSchema>): {
   single: Record<string, TSchema>;
   families: Family[];
@@ -106,7 +109,10 @@ export function splitFamilies(properties: Record<string, TSchema>): {
   return { single, families: [...families.values()] };
 }
 
-/** A regular expression for the numbers 0..last without leading zeros, last < 1000. */
+/**
+ * Returns a regular expression that matches the integers 0 to `last` without leading zeros. `last` must be
+ * below 1000.
+ */
 export function rangePattern(last: number): string {
   if (last < 10) return digits(0, last);
   if (last < 100) return ['\\d', ...twoDigits(1, last)].join('|');
@@ -118,7 +124,7 @@ export function rangePattern(last: number): string {
   ].join('|');
 }
 
-/** Two-digit numbers from `firstTen`0 to `last`. */
+/** Returns patterns that match the two-digit numbers from `firstTen * 10` to `last`. */
 function twoDigits(firstTen: number, last: number): string[] {
   const tens = Math.floor(last / 10);
   const full = last % 10 === 9 ? tens : tens - 1;
@@ -133,7 +139,10 @@ function digits(from: number, to: number): string {
   return from === 0 && to === 9 ? '\\d' : `[${from}-${to}]`;
 }
 
-/** A property string stays a string for the wire; its fields follow in words and as a schema. */
+/**
+ * Converts a property string. Its type remains `string`, and its fields are documented in the description and
+ * in `x-property-string`.
+ */
 function propertyString(schema: TSchema, fields: TObject): Json {
   const { description, ...plain } = plainKeywords(schema);
   const form = propertyStringForm(fields);
@@ -145,8 +154,8 @@ function propertyString(schema: TSchema, fields: TObject): Json {
 }
 
 /**
- * Moves property strings that several operations take (disks, network devices) into components of their own, named
- * after the parameter: half of the document would be repetition.
+ * Deduplicates property strings that several operations use, such as disks and network devices, by moving
+ * each into a component named after the parameter. Otherwise half of the document would be duplicates.
  */
 export function shareRepeated(schemas: Json): void {
   const uses = new Map<string, { count: number; key: string; area: string }>();
@@ -166,7 +175,8 @@ export function shareRepeated(schemas: Json): void {
     uses.set(text, use);
     use.count++;
   });
-  // Areas whose parameter of the same name has another form: net0 of a VM and of a container.
+  // Collect the API areas that use each parameter name. The syntax can differ by area, as with `net0` of a VM
+  // and of a container.
   const areas = new Map<string, Set<string>>();
   for (const { count, key, area } of uses.values())
     if (count > 1) areas.set(key, (areas.get(key) ?? new Set()).add(area));
@@ -175,7 +185,7 @@ export function shareRepeated(schemas: Json): void {
     const use = uses.get(text);
     if (!use || use.count < 2) return;
     let name = (areas.get(use.key)?.size ?? 0) > 1 ? `value.${use.area}.${use.key}` : `value.${use.key}`;
-    // The same parameter with another form in another operation of the area.
+    // Add a suffix if another operation in the same area uses this parameter with a different syntax.
     while ((names.get(name) ?? text) !== text) name += '_';
     names.set(name, text);
     schemas[name] = JSON.parse(text);
@@ -183,7 +193,7 @@ export function shareRepeated(schemas: Json): void {
   });
 }
 
-/** How a property string is written: `[model=]<e1000|virtio>[,bridge=<bridge>]`. */
+/** Returns the syntax of a property string, such as `[model=]<e1000|virtio>[,bridge=<bridge>]`. */
 export function propertyStringForm(fields: TObject): string {
   const required = new Set(fields.required ?? []);
   const entries = Object.entries(fields.properties as Record<string, TSchema>);

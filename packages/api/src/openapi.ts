@@ -1,4 +1,7 @@
-/** Turns method records into an OpenAPI 3.1 document: what /api2/openapi.json and docs/generated/ show. */
+/**
+ * Generates an OpenAPI 3.1 document from the method definitions. It is served at /api2/openapi.json and used
+ * for docs/generated/.
+ */
 import { type CliCommand, type Method, type Permission, sessionHeader } from './method.ts';
 import { type Json, objectSchema, shareRepeated, splitFamilies, toJsonSchema } from './openapi-schema.ts';
 import type { TSchema } from './schema/types.ts';
@@ -7,7 +10,7 @@ export interface OpenApiOptions {
   readonly version?: string;
 }
 
-/** The document for these methods, as plain JSON values. */
+/** Returns the OpenAPI document for `methods` as a plain JSON object. */
 export function toOpenApi(methods: readonly Method[], options: OpenApiOptions = {}): Json {
   const paths: Record<string, Json> = {};
   const schemas: Json = {};
@@ -38,12 +41,15 @@ export function toOpenApi(methods: readonly Method[], options: OpenApiOptions = 
   };
 }
 
-/** The part of the API a method belongs to: `nodes/qemu`, `access`, `cluster`. */
+/** Returns the API area of a method, such as `nodes/qemu`, `access` or `cluster`. */
 export function areaOf(method: Pick<Method, 'path'>): string {
   return areaOfPath(method.path);
 }
 
-/** The area of a path: its first fragment, below a node also the one after the node's name. */
+/**
+ * Returns the API area of a path, which is its first segment. For node paths, the segment after the node name
+ * is appended.
+ */
 export function areaOfPath(path: string): string {
   const [first = 'index', , third] = path.split('/').filter(Boolean);
   return first === 'nodes' && third ? `nodes/${third}` : first;
@@ -95,7 +101,7 @@ function firstSentence(text: string): string {
   return /^.*?\.(?=\s|$)/s.exec(text)?.[0] ?? text;
 }
 
-/** A permission rule in words. */
+/** Returns a human-readable description of a permission rule. */
 export function describePermission(rule: Permission): string {
   if ('perm' in rule) {
     const condition = rule.ifParam ? `, when \`${rule.ifParam}\` is given` : '';
@@ -149,7 +155,7 @@ function queryParameters(properties: Record<string, TSchema>, required: readonly
   ];
 }
 
-/** Parameters that every changing call takes beside its own; no method record names them. */
+/** Generic parameters of mutating requests. Method definitions do not declare them. */
 const contractParameters: Json = {
   'dry-run': {
     name: 'dry-run',
@@ -187,7 +193,7 @@ function contractParametersOf(method: Method): Json[] {
   return names.map((name) => ({ $ref: `#/components/parameters/${name}` }));
 }
 
-/** A VMID that the server chooses on request. */
+/** Extends a VMID schema to accept `auto`, which lets the server choose the VMID. */
 function withAuto(schema: Json): Json {
   const { description, ...integer } = schema;
   return {

@@ -51,7 +51,7 @@ export const privileges = [
 
 export type Privilege = (typeof privileges)[number];
 
-/** Built-in roles: name to privileges. They cannot be changed or removed. */
+/** Privileges of each built-in role. Built-in roles cannot be changed or removed. */
 export const builtinRoles: Readonly<Record<string, readonly Privilege[]>> = {
   Administrator: privileges,
   NoAccess: [],

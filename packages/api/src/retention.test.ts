@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type KeptBackup, markBackups, type Retention, simulateRetention } from './retention.ts';
 
-/** Backups of one guest at local times such as `2026-01-31 23:59`. */
+/** Creates backups of one guest at the given local times, such as `2026-01-31 23:59`. */
 const at = (...times: readonly string[]): KeptBackup[] =>
   times.map((time) => ({
     volid: time,
@@ -25,7 +25,7 @@ describe('retention', () => {
     [{ 'keep-all': true }, days.map(({ volid }) => volid)],
     [{ 'keep-last': 2 }, ['2026-03-05 01:00', '2026-03-05 02:00']],
     [{ 'keep-daily': 2 }, ['2026-03-02 01:00', '2026-03-05 02:00']],
-    // The day of the last one is covered: two more days are kept.
+    // `keep-last` already covers the latest day, so `keep-daily` keeps the two days before it.
     [{ 'keep-last': 1, 'keep-daily': 2 }, ['2026-03-01 13:00', '2026-03-02 01:00', '2026-03-05 02:00']],
     [{ 'keep-hourly': 1, 'keep-yearly': 1 }, ['2026-03-05 02:00']],
   ])('keeps with %j', (retention, expected) => {
@@ -33,7 +33,7 @@ describe('retention', () => {
   });
 
   it('counts weeks from Monday, and gives those at the turn of the year to the year of their Thursday', () => {
-    // 2026-12-28 is a Monday; 2027-01-03 the Sunday of the same week.
+    // 2026-12-28 is a Monday, and 2027-01-03 is the Sunday of the same week.
     const turn = at('2026-12-27 12:00', '2026-12-28 00:00', '2027-01-03 23:59', '2027-01-04 00:00');
     expect(kept(turn, { 'keep-weekly': 9 })).toEqual([
       '2026-12-27 12:00',
@@ -62,7 +62,7 @@ describe('retention', () => {
   });
 });
 
-/** A small generator whose cases are the same in every run. */
+/** Returns a seeded pseudo-random generator, so that every run tests the same cases. */
 function randomly(seed: number): () => number {
   let state = seed;
   return () => {
@@ -100,14 +100,14 @@ it('keeps its promises whatever the backups and rules are', () => {
       expect(stay, why).toEqual(backups);
       continue;
     }
-    // The newest one always stays, and never more than the rules ask for.
+    // The newest backup is always kept, and the total never exceeds the sum of the rules.
     const newest = Math.max(...backups.map(({ ctime }) => ctime));
     expect(
       stay.some(({ ctime }) => ctime === newest),
       why,
     ).toBe(true);
     expect(stay.length, why).toBeLessThanOrEqual(sum);
-    // Pruned again, nothing more goes; a larger count never keeps fewer.
+    // Pruning is idempotent, and raising a count never removes a backup that was kept before.
     expect(
       markBackups(stay, retention).every((mark) => mark === 'keep'),
       why,

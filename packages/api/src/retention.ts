@@ -1,11 +1,12 @@
 /**
- * Which backups stay. The rules are those of Proxmox VE: applied in a fixed order, each to what those before it have not
- * kept; a period that an earlier rule covers, and one without a backup, uses up nothing.
+ * Decides which backups to keep, using the retention rules of Proxmox VE. The rules apply in a fixed order,
+ * each to the backups that earlier rules have not kept. A period does not count against a rule if it has no
+ * backup or if an earlier rule already covers it.
  */
 
 export type Mark = 'keep' | 'remove' | 'protected' | 'renamed';
 
-/** How many backups each rule keeps; without any all stay. */
+/** Number of backups that each rule keeps. If no rule is set, all backups are kept. */
 export interface Retention {
   readonly 'keep-all'?: boolean | undefined;
   readonly 'keep-last'?: number | undefined;
@@ -18,7 +19,7 @@ export interface Retention {
 
 export interface KeptBackup {
   readonly volid: string;
-  /** Undefined for a file whose name does not say whose backup it is: such files are never removed. */
+  /** Undefined if the file name does not identify the guest. Such files are never removed. */
   readonly type?: 'qemu' | 'lxc' | undefined;
   readonly vmid?: number | undefined;
   /** Seconds since the epoch. */
@@ -30,7 +31,7 @@ type Rule = readonly [key: Exclude<keyof Retention, 'keep-all'>, period: (time: 
 
 const day = (time: Date) => `${time.getFullYear()}-${time.getMonth()}-${time.getDate()}`;
 
-/** In the order in which they count. Periods are those of the node's time zone. */
+/** Retention rules in the order in which they apply. Periods use the time zone of the node. */
 const rules: readonly Rule[] = [
   ['keep-last', (time) => String(time.getTime())],
   ['keep-hourly', (time) => `${day(time)}-${time.getHours()}`],
@@ -40,7 +41,10 @@ const rules: readonly Rule[] = [
   ['keep-yearly', (time) => String(time.getFullYear())],
 ];
 
-/** A week begins on Monday and belongs to the year that has its Thursday. */
+/**
+ * Returns the ISO week of `time`. An ISO week starts on Monday and belongs to the year that contains its
+ * Thursday.
+ */
 function isoWeek(time: Date): string {
   const thursday = new Date(
     time.getFullYear(),
@@ -56,7 +60,7 @@ export function keepsAll(retention: Retention): boolean {
   return retention['keep-all'] === true || rules.every(([key]) => !retention[key]);
 }
 
-/** The mark of each backup, in their order. */
+/** Returns the retention decision for each backup, in the same order as `backups`. */
 export function markBackups(backups: readonly KeptBackup[], retention: Retention): Mark[] {
   const marks = new Map<KeptBackup, Mark>();
   const groups = new Map<string, KeptBackup[]>();
@@ -95,8 +99,8 @@ function markGroup(group: readonly KeptBackup[], retention: Retention, marks: Ma
 }
 
 /**
- * Times (ms since the epoch) of the backups that are there after `days` of one backup every `hours` hours and a removal after each
- * of them, the newest first.
+ * Simulates one backup every `hours` hours for `days` days, pruning after each backup. Returns the times of
+ * the remaining backups in ms since the epoch, newest first.
  */
 export function simulateRetention(retention: Retention, hours: number, days: number, now: number): number[] {
   const every = hours * 3600_000;

@@ -3,7 +3,7 @@ import { inOneLine, joinTexts, localize, msg, textIn, textOfWire, textsIn, withT
 
 const japanese = { 'a.busy': '{0} は使用中です', 'a.of': '{0}: {1}' };
 const busy = (disk: string) => msg('a.busy')`${disk} is in use`;
-/** As a client receives it. */
+/** Round-trips a value through JSON, as if a client had received it. */
 const sent = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 
 test('messages inside messages are translated too', () => {

@@ -1,20 +1,21 @@
 /**
- * Texts for people that keep a stable ID, so that a client can show them in another language.
+ * User-facing messages with stable IDs, so that clients can translate them.
  *
- * The English words stand where they are used; the tag gives them their ID:
+ * The English text is written at the call site, and the `msg` tag attaches the ID:
  *
- *     throw new RyokanError('not-found', msg('storage.missing')`storage '${storage}' does not exist`);
- *     task.warn(msg('qemu.noAgent')`The guest agent of VM ${vmid} does not answer.`);
+ * throw new RyokanError('not-found', msg('storage.missing')`storage '${storage}' does not exist`);
+ * task.warn(msg('qemu.noAgent')`The guest agent of VM ${vmid} does not answer.`);
  *
- * IDs are `<area>.<whatIsWrong>` and never change their meaning; better words keep their ID, another meaning gets a new
- * one. The Japanese text stands under the same ID in packages/web/src/i18n/ja/messages/<area>.ts, with `{0}`, `{1}`, …
- * for the values in their order in the English text. `./ryokan check` compares both. Texts that clients of the public
- * API match on (names in quotes, `does not exist`, …) keep their wording.
+ * IDs have the form `<area>.<whatIsWrong>`. Keep the ID when rewording a message, and use a new ID when the
+ * meaning changes. The Japanese text is stored under the same ID in
+ * packages/web/src/i18n/ja/messages/<area>.ts, where `{0}`, `{1}`, … refer to the values in the order of the
+ * English text. `./ryokan check` compares the two languages. Do not reword text that clients of the public
+ * API match on, such as quoted names or `does not exist`.
  */
 
 export type TextValue = string | number | Text;
 
-/** How a text travels in JSON. */
+/** JSON representation of a `Text`. */
 export interface WireText {
   readonly id: string;
   /** The English text, for clients that do not know the ID. */
@@ -25,14 +26,14 @@ export interface WireText {
 export class Text {
   readonly id: string;
   readonly text: string;
-  /** What was filled in, in order; a value can be a text of its own. */
+  /** Interpolated values, in order. A value can be a nested `Text`. */
   readonly values: readonly TextValue[];
   constructor(id: string, text: string, values: readonly TextValue[] = []) {
     this.id = id;
     this.text = text;
     this.values = values;
   }
-  /** The English text: a `Text` can stand in every template string. */
+  /** Returns the English text, so that a `Text` can be used in any template string. */
   toString(): string {
     return this.text;
   }
@@ -42,15 +43,15 @@ export class Text {
   }
 }
 
-/** A text with or without an ID; what programs and the host say themselves has none. */
+/** A message with or without an ID. Output from external programs and the host has no ID. */
 export type AnyText = string | Text;
 
-/** The tag of a text with an ID; see above. */
+/** Returns a template tag that creates a `Text` with the given ID. See the file header for examples. */
 export function msg(id: string): (parts: TemplateStringsArray, ...values: TextValue[]) => Text {
   return (parts, ...values) => new Text(id, String.raw({ raw: parts }, ...values), values);
 }
 
-/** The text that a server sent; undefined for anything else. */
+/** Deserializes a `WireText` from a server. Returns undefined for any other value. */
 export function textOfWire(value: unknown): Text | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const { id, text, values } = value as Partial<WireText>;
@@ -63,8 +64,8 @@ export function textOfWire(value: unknown): Text | undefined {
 }
 
 /**
- * Messages of an object with their IDs, by the property that has the English text:
- * `{ reason: 'no bridge', texts: { reason: { id, text, values } } }`.
+ * Translatable messages of an object, keyed by the property that holds the English text. Example: `{ reason:
+ * 'no bridge', texts: { reason: { id, text, values } } }`.
  */
 export type TextsByProperty = Readonly<Record<string, WireText>>;
 
@@ -78,7 +79,10 @@ type PropertiesInEnglish<Properties> = {
   >;
 };
 
-/** Properties as answers carry them: in English, with `texts` for clients that translate. */
+/**
+ * Converts messages to response properties. Each property holds the English text, and `texts` holds the IDs
+ * and values for clients that translate.
+ */
 export function withTexts<Properties extends Readonly<Record<string, Message>>>(
   properties: Properties,
 ): PropertiesInEnglish<Properties> & { texts?: TextsByProperty } {
@@ -97,7 +101,7 @@ export function withTexts<Properties extends Readonly<Record<string, Message>>>(
   };
 }
 
-/** The message in a property of an object that `withTexts` has made. */
+/** Returns the message in property `key` of an object created by `withTexts`. */
 export function textIn<Key extends string>(
   object: { readonly [key in Key]?: string | undefined } & { readonly texts?: TextsByProperty | undefined },
   key: Key,
@@ -105,7 +109,7 @@ export function textIn<Key extends string>(
   return textOfWire(object.texts?.[key]) ?? object[key];
 }
 
-/** The messages in a property that is a list. */
+/** Like `textIn`, for a property that holds a list of messages. */
 export function textsIn<Key extends string>(
   object: { readonly [key in Key]: readonly string[] } & { readonly texts?: TextsByProperty | undefined },
   key: Key,
@@ -118,13 +122,13 @@ export function textsIn<Key extends string>(
 
 const listId = 'text.list';
 
-/** Several messages as one. */
+/** Joins several messages into one translatable message. */
 export function joinTexts(texts: readonly AnyText[], separator: string): AnyText {
   if (!texts.some((text) => text instanceof Text)) return texts.join(separator);
   return new Text(listId, texts.join(separator), [separator, ...texts]);
 }
 
-/** A message without line breaks, for places that have one line. */
+/** Collapses a message to a single line. */
 export function inOneLine(text: AnyText): AnyText {
   if (typeof text === 'string')
     return text
@@ -137,7 +141,7 @@ export function inOneLine(text: AnyText): AnyText {
   return new Text(text.id, String(inOneLine(text.text)), values);
 }
 
-/** JSON that was stored, with its messages as `Text` again. */
+/** Recursively converts serialized messages in parsed JSON back to `Text` instances. */
 export function reviveTexts(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(reviveTexts);
   if (typeof value !== 'object' || value === null) return value;
@@ -147,7 +151,10 @@ export function reviveTexts(value: unknown): unknown {
   );
 }
 
-/** The text in the language of `catalogue` (ID to text with `{0}`, `{1}`, …); in English where that lacks the ID. */
+/**
+ * Translates a message using `catalog`, which maps IDs to templates with `{0}`, `{1}`, … placeholders. Falls
+ * back to English if the ID is missing.
+ */
 export function localize(text: AnyText, catalogue: Readonly<Record<string, string>>): string {
   if (typeof text === 'string') return text;
   if (text.id === listId) {
@@ -162,7 +169,8 @@ export function localize(text: AnyText, catalogue: Readonly<Record<string, strin
     const value = text.values[Number(index)];
     if (value === undefined) return whole;
     const inserted = value instanceof Text ? localize(value, catalogue) : String(value);
-    // A sentence inside another one leaves its full stop to that.
+    // Drop the final period of a nested sentence if the outer sentence continues with a period or closing
+    // parenthesis.
     return end === undefined ? inserted : inserted.replace(/。$/, '');
   });
 }

@@ -1,4 +1,6 @@
-/** Checks the parameters of a call against its method record. Used by the server, the CLI and the web forms. */
+/**
+ * Validates request parameters against the method definition. Used by the server, the CLI and the web forms.
+ */
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
 import { checkValue } from './check-value.ts';
 import { ParameterError } from './errors.ts';
@@ -12,8 +14,9 @@ export type Validation<T> =
   | { readonly value?: undefined; readonly errors: Readonly<Record<string, AnyText>> };
 
 /**
- * Converts raw values (texts, numbers, booleans, arrays) into typed ones and collects one error per parameter.
- * Defaults are not filled in: a handler can tell what was given. Null and undefined count as not given.
+ * Converts raw values (strings, numbers, booleans, arrays) to typed values and collects one error per
+ * parameter. Defaults are not applied, so a handler can tell which parameters were passed. Null and undefined
+ * count as absent.
  */
 export function validate<P extends TObject>(params: P, raw: RawParams, open = false): Validation<Static<P>> {
   const properties = params.properties as Record<string, TSchema>;
@@ -43,7 +46,7 @@ export function validate<P extends TObject>(params: P, raw: RawParams, open = fa
   return Object.keys(errors).length > 0 ? { errors } : { value: value as Static<P> };
 }
 
-/** Like validate, but throws ParameterError. */
+/** Like `validate`, but throws `ParameterError` if a parameter is invalid. */
 export function requireValid<P extends TObject>(params: P, raw: RawParams, open = false): Static<P> {
   const result = validate(params, raw, open);
   if (result.errors) throw new ParameterError(result.errors);

@@ -1,7 +1,8 @@
 /**
- * Reads the words after a command: `--key value`, `--key=value`, `-key value`, positional arguments, `--` before
- * words that look like options. A name may be cut short as long as it stays unique. A boolean may stand alone (`--start`), with a value (`--start 0`) or as `--no-start`.
- * Values are only cut out here, not checked: the server does that.
+ * Parses the arguments of a command: `--key value`, `--key=value`, `-key value` and positional arguments.
+ * Everything after `--` is positional. Option names can be abbreviated to a unique prefix. A boolean can be
+ * written as `--start`, `--start 0` or `--no-start`. Values are not validated here, because the server does
+ * that.
  */
 
 import { nearest } from '@ryokan/api/nearest.ts';
@@ -15,7 +16,9 @@ export type ParamValues = Record<string, string | string[]>;
 export interface ParsedArguments {
   readonly params: ParamValues;
   readonly options: Partial<Record<CommonOption, string>>;
-  /** Secrets to ask for: given without a value, or required and not given. */
+  /**
+   * Secret parameters to prompt for, because they were passed without a value or are required but missing.
+   */
   readonly prompts: readonly string[];
 }
 
@@ -37,7 +40,7 @@ const truths: Readonly<Record<string, string>> = {
   off: '0',
 };
 
-/** Is this a parameter whose value must not stand in the shell's history? */
+/** Returns true for parameters whose values should stay out of the shell history. */
 export const isSecret = (name: string): boolean => /^((ci)?password|join-token)$/.test(name);
 
 export function parseArguments(spec: CommandSpec, argv: readonly string[]): ParsedArguments {
@@ -74,7 +77,7 @@ class ArgumentReader implements ParsedArguments {
     this.askForSecrets();
   }
 
-  /** A required secret that was not given is asked for, as `--password` without a value is. */
+  /** Adds a prompt for each missing required secret, as if `--password` had been passed without a value. */
   private askForSecrets(): void {
     for (const name of this.spec.required) {
       if (isSecret(name) && !(name in this.params) && !this.prompts.includes(name)) this.prompts.push(name);
@@ -122,7 +125,7 @@ class ArgumentReader implements ParsedArguments {
     throw new UsageError(`unknown option '--${name}'${hint}`, this.spec.words);
   }
 
-  /** Any beginning of a name that no other option shares. */
+  /** Resolves an abbreviated option name. Throws `UsageError` if the prefix is ambiguous. */
   private abbreviated(name: string): Found | undefined {
     const own = optionsBeginning(optionNames(this.spec.params), name);
     const matches = own.length > 0 ? own : optionsBeginning(Object.keys(commonOptions), name);
@@ -185,7 +188,7 @@ function lookUp(spec: CommandSpec, name: string): Found | undefined {
   return spec.open && /^[a-z]/i.test(name) ? { name, def: { type: 'string' }, common: false } : undefined;
 }
 
-/** Names as people type them: each of `net[n]` by itself. */
+/** Returns all option names, with families such as `net[n]` expanded to `net0`, `net1` and so on. */
 const optionNames = (params: Params): string[] =>
   Object.entries(params).flatMap(([key, { family }]) =>
     family === undefined ? [key] : Array.from({ length: family }, (_, i) => key.replace('[n]', String(i))),
@@ -202,10 +205,13 @@ function ownParam(params: Params, name: string): ParamDef | undefined {
   return key === undefined ? undefined : params[key];
 }
 
-/** `-5` is a number, `-` alone is a value. */
+/** Returns true if `word` looks like an option. Negative numbers such as `-5` and a lone `-` are values. */
 export const isOption = (word: string): boolean => /^--?[^-\d]/.test(word) || /^--\d/.test(word);
 
-/** Throws when something required is not there; what is asked for counts as there. */
+/**
+ * Throws `UsageError` if a required parameter is missing. Parameters that will be prompted for count as
+ * present.
+ */
 export function requireAll(spec: CommandSpec, parsed: ParsedArguments): void {
   const missing = spec.required.filter((name) => !(name in parsed.params) && !parsed.prompts.includes(name));
   if (missing.length === 0) return;

@@ -1,4 +1,4 @@
-/** Whole command lines against an HTTP server on a real Unix socket. */
+/** Runs complete command lines against an HTTP server on a real Unix socket. */
 import { describe, expect, it } from 'vitest';
 import { fakeDaemon } from './daemon-testbed.ts';
 import { runTest, type TestRun } from './test-support.ts';
@@ -9,7 +9,7 @@ const run = (words: string, options: TestRun = {}) =>
   runTest(words.split(' ').filter(Boolean), { socket: daemon.socket, ...options });
 const data = (value: unknown) => ({ body: { data: value } });
 
-/** Waits until the server has seen a request for which `test` holds. */
+/** Waits until the server has received a request whose path satisfies `test`. */
 async function seen(test: (path: string) => boolean): Promise<void> {
   for (let i = 0; i < 2000; i++) {
     if (daemon.received.some((one) => test(one.path))) return;
@@ -194,7 +194,7 @@ describe('tasks', () => {
     const before = Date.now();
     daemon.end(upid, 'OK');
     await running;
-    // Polling alone would look again after 5 s.
+    // Without events, the next poll would happen after 5 s.
     expect(Date.now() - before).toBeLessThan(3000);
     expect(daemon.received.filter((one) => one.path.endsWith('/status')).length).toBeLessThan(5);
   });

@@ -1,4 +1,4 @@
-/** From the words of a command line to its exit code. */
+/** Dispatches a command line to the matching command and returns its exit code. */
 
 import { nearest } from '@ryokan/api/nearest.ts';
 import { type ParsedArguments, parseArguments, requireAll } from './arguments.ts';
@@ -17,10 +17,10 @@ import { runMethod } from './run-method.ts';
 import { dataDirOf, Session } from './session.ts';
 import { isUtf8, type System } from './system.ts';
 
-/** Groups whose tables have no lines, as people know them. */
+/** Command groups whose tables have no borders, as in Proxmox VE. */
 const plainGroups = new Set(['qm', 'pct', 'pvesm', 'pveversion']);
 
-/** Runs one command line, `argv[0]` being the name of the command. Returns the exit code. */
+/** Runs a command line and returns the exit code. `argv[0]` is the command name. */
 export async function runCli(argv: readonly string[], system: System): Promise<number> {
   try {
     return await dispatch(argv, system);
@@ -64,7 +64,7 @@ const isCommand = (manifest: CliManifest, name: string): boolean =>
   localCommands.some((one) => one.spec.words === name) ||
   manifest.methods.some((one) => one.command === name);
 
-/** `--data DIR` before the command's words. */
+/** Splits off a leading `--data DIR` option that precedes the subcommand. */
 function splitGlobals(words: readonly string[]): { words: readonly string[]; globals: readonly string[] } {
   const [first, second] = words;
   if (first?.startsWith('--data=')) return { words: words.slice(1), globals: [first] };
@@ -73,7 +73,7 @@ function splitGlobals(words: readonly string[]): { words: readonly string[]; glo
   return { words, globals: [] };
 }
 
-/** `qm agent 100 ping` and `qm guest cmd 100 ping` are `qm agent ping 100`. */
+/** Rewrites `qm agent 100 ping` and `qm guest cmd 100 ping` to `qm agent ping 100`. */
 function normalized(group: string, words: readonly string[]): readonly string[] {
   if (group !== 'qm') return words;
   const rest =
@@ -91,7 +91,10 @@ interface Found {
   readonly method?: CliMethod;
 }
 
-/** The longest command that the words begin with. Throws UsageError with the nearest ones when there is none. */
+/**
+ * Returns the longest command name that is a prefix of `words`. Throws `UsageError` with suggestions if there
+ * is none.
+ */
 function findCommand(manifest: CliManifest, group: string, words: readonly string[]): Found {
   for (let count = words.length; count >= 0; count--) {
     const name = [group, ...words.slice(0, count)].join(' ');
@@ -186,7 +189,10 @@ async function pvesh(system: System, words: readonly string[], globals: readonly
   return exitCode.ok;
 }
 
-/** Asked for: to stdout, exit code 0. Shown because words were missing: to stderr, exit code 2. */
+/**
+ * Prints help. If the user requested it, writes to stdout and returns 0. If it is shown because the command
+ * is incomplete, writes to stderr and returns 2.
+ */
 function showHelp(system: System, group: string, words: readonly string[], asked: boolean): number {
   const write = asked ? system.out : system.err;
   const commands = allCommands(system.manifest(), system.help());
@@ -221,7 +227,7 @@ function overview(
     : text;
 }
 
-/** The synopsis of the command that was used wrongly. */
+/** Returns the synopsis of the command that caused the usage error. */
 function usageHint(error: UsageError, system: System): string {
   if (error.command === undefined) return '';
   const commands = allCommands(system.manifest(), system.help());

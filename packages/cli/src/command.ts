@@ -1,22 +1,25 @@
-/** A command as the parser, the help and the completion see it; made from a method record or written by hand. */
+/**
+ * Command definition used by the parser, help and completion. It is either derived from an API method or
+ * written by hand.
+ */
 import type { CliManifest, CliMethod, ParamDef, Params } from './manifest.ts';
 import { paramsOf } from './manifest.ts';
 
 export interface CommandSpec {
-  /** As people type it: `qm start`, `pvesh get`. */
+  /** Full command name, such as `qm start` or `pvesh get`. */
   readonly words: string;
-  /** Parameters taken by position. */
+  /** Names of the positional parameters. */
   readonly args: readonly string[];
   readonly params: Params;
   readonly required: readonly string[];
-  /** Parameters that are filled in when not given: the node, the storage of a volume. */
+  /** Parameters that are inferred if omitted: the node, and the storage of a volume. */
   readonly implied: readonly string[];
   readonly open?: boolean;
-  /** Answers with a task that is followed. */
+  /** The command starts a task, which the CLI follows. */
   readonly task?: boolean;
 }
 
-/** Options of every command beside its own parameters. A parameter of the same name goes first. */
+/** Options that every command accepts. A command parameter with the same name takes precedence. */
 export const commonOptions = {
   'output-format': { type: 'string', enum: ['text', 'json', 'json-pretty', 'yaml'] },
   noborder: { type: 'boolean' },
@@ -45,7 +48,7 @@ export const commonOptionHelp: Readonly<Record<CommonOption, string>> = {
   help: 'Show the help of the command.',
 };
 
-/** Short spellings. */
+/** Single-character aliases of the common options. */
 export const shortOptions: Readonly<Record<string, CommonOption>> = {
   h: 'help',
   '?': 'help',
@@ -54,7 +57,10 @@ export const shortOptions: Readonly<Record<string, CommonOption>> = {
   o: 'output-format',
 };
 
-/** The command of a method. Without words of its own it is known by verb and path. */
+/**
+ * Returns the command spec for an API method. A method without a CLI command name is named by its verb and
+ * path.
+ */
 export function commandOf(manifest: CliManifest, method: CliMethod): CommandSpec {
   const args = method.args ?? [];
   const implied = ['node'].filter((name) => name in method.params && !args.includes(name));

@@ -1,11 +1,14 @@
-/** Completion scripts for shells. All of them ask the program itself: `qm --complete WORD...`, the last word unfinished. */
+/**
+ * Shell completion scripts. Each script gets its candidates by running the CLI as `qm --complete WORD...`,
+ * where the last word is the one being completed.
+ */
 
 export const shells: readonly string[] = ['bash', 'zsh', 'fish'];
 
-/** Answered instead of candidates when the shell should offer files. */
+/** Printed instead of candidates to tell the shell to complete file names. */
 export const filesDirective = ':files';
 
-/** The script for a shell, for all command names; undefined for an unknown shell. */
+/** Returns the completion script that covers all `commands`, or undefined for an unsupported shell. */
 export function completionScript(shell: string, commands: readonly string[]): string | undefined {
   const names = commands.join(' ');
   if (shell === 'bash') return bash.replaceAll('@COMMANDS@', names);
@@ -13,7 +16,7 @@ export function completionScript(shell: string, commands: readonly string[]): st
   return shell === 'fish' ? fish.replaceAll('@COMMANDS@', names) : undefined;
 }
 
-// Words are cut from the line by hand: bash itself would break volume ids at their colon.
+// The script splits the line itself, because bash would split volume IDs at the colon.
 const bash = String.raw`# bash completion of Ryokan's commands. Load it with: eval "$(ryokan completion bash)"
 _ryokan_complete() {
   local line=${'${'}COMP_LINE:0:COMP_POINT} words current keep one

@@ -21,7 +21,7 @@ beforeAll(async () => {
 });
 afterAll(() => daemon.close());
 
-/** Candidates with their descriptions for words of which the last is unfinished. */
+/** Returns the completion lines, including descriptions, for the last of `words`. */
 async function described(name: string, ...words: string[]): Promise<string[]> {
   const { out, code } = await runTest([name, '--complete', ...words], { socket: daemon.socket });
   expect(code).toBe(0);
@@ -90,7 +90,7 @@ describe('scripts', () => {
     const folder = mkdtempSync(join(tmpdir(), 'ryokan-completion-'));
     try {
       const program = join(folder, 'qm');
-      // Prints two candidates as the program does.
+      // Stub CLI that prints two candidates in the real output format.
       writeFileSync(program, '#!/bin/sh\nprintf "local:iso/a.iso\\tiso\\nlocal:iso/b.iso\\n"\n');
       chmodSync(program, 0o755);
       const script = completionScript('bash', ['qm']) ?? '';

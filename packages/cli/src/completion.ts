@@ -1,4 +1,4 @@
-/** Candidates for a half-typed command line: words of commands, options, values, and what the node has. */
+/** Computes shell completion candidates: command names, options, option values and resources of the node. */
 import { isOption } from './arguments.ts';
 import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
@@ -16,10 +16,12 @@ export interface Candidate {
   readonly text?: string;
 }
 
-/** How long a shell waits for what the node has (ms). */
+/** Timeout for API requests during completion. */
 const patience = 1000;
 
-/** Lines for the shell: `value TAB description`. Never throws: a completion that fails offers nothing. */
+/**
+ * Returns one `value TAB description` line per candidate. Never throws, and returns no candidates on failure.
+ */
 export async function complete(system: System, group: string, words: readonly string[]): Promise<string> {
   const current = words[words.length - 1] ?? '';
   try {
@@ -52,7 +54,7 @@ async function candidates(system: System, group: string, given: readonly string[
   return commandWords(system, group, groups, words);
 }
 
-/** Takes `--data DIR` out; `words` is undefined when the folder itself is being typed. */
+/** Extracts `--data DIR` from the words. `words` is undefined if the directory itself is being completed. */
 function withoutData(given: readonly string[]): { words?: string[]; data?: string } {
   const words = [...given];
   const at = words.indexOf('--data');
@@ -65,19 +67,19 @@ function withoutData(given: readonly string[]): { words?: string[]; data?: strin
 interface FoundCommand {
   readonly spec: CommandSpec;
   readonly rest: readonly string[];
-  /** What a parameter is for. */
+  /** Returns the description of a parameter. */
   readonly text: (name: string) => string;
 }
 
 type Describe = FoundCommand['text'];
 
-/** Texts of a method's parameters. */
+/** Returns a function that looks up the parameter descriptions of a method. */
 const methodTexts =
   (system: System, method: CliMethod): Describe =>
   (name) =>
     system.help().defs[method.params[name] ?? -1]?.description ?? '';
 
-/** The longest command that the words begin with. */
+/** Returns the longest command name that is a prefix of `words`. */
 function commandFor(system: System, group: string, words: readonly string[]): FoundCommand | undefined {
   const manifest = system.manifest();
   for (let count = words.length; count >= 0; count--) {
@@ -170,7 +172,7 @@ function definition(spec: CommandSpec, name: string): ParamDef | undefined {
   return Object.hasOwn(commonOptions, name) ? commonOptions[name as keyof typeof commonOptions] : undefined;
 }
 
-/** Words that are no options and no values of options. */
+/** Returns the words that are neither options nor option values. */
 function positionals(spec: CommandSpec, words: readonly string[]): string[] {
   const found: string[] = [];
   for (let i = 0; i < words.length; i++) {
@@ -185,7 +187,10 @@ function positionals(spec: CommandSpec, words: readonly string[]): string[] {
   return found;
 }
 
-/** Options not yet given; of a family the first free number. */
+/**
+ * Returns the options that are not on the command line yet. For a numbered family, returns only the first
+ * unused index.
+ */
 function optionNames(spec: CommandSpec, before: readonly string[], text: Describe): Candidate[] {
   const used = new Set(before.map((word) => word.split('=', 1)[0]));
   const own = Object.entries(spec.params)
@@ -220,7 +225,10 @@ async function valuesFor(
   return nodeValues(session, def.format?.replace(/-list$/, '') ?? '');
 }
 
-/** Rows of the API that have the values of a format, with the key of the value and of its description. */
+/**
+ * For each format, the API path that lists its values, and the row properties that hold the value and its
+ * description.
+ */
 const sources: Readonly<Record<string, readonly [path: string, value: string, text: string]>> = {
   'pve-vmid': ['/nodes/{node}/qemu', 'vmid', 'name'],
   'pve-storage-id': ['/nodes/{node}/storage', 'storage', 'type'],

@@ -1,6 +1,6 @@
 /**
- * For tests: an HTTP server on a Unix socket that speaks as the daemon does. It has guests, tasks whose log grows, and
- * an event stream.
+ * Fake daemon for tests: an HTTP server on a Unix socket that simulates API responses, tasks with growing
+ * logs, and the event stream.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -10,7 +10,7 @@ import { afterAll, afterEach, beforeEach } from 'vitest';
 
 export interface Received {
   readonly verb: string;
-  /** As it came, still encoded, without the query. */
+  /** Request path, still URL-encoded and without the query string. */
   readonly path: string;
   readonly params: URLSearchParams;
 }
@@ -32,9 +32,9 @@ const noAnswer: Handler = () => ({ status: 501, body: { data: null, message: 'no
 export class FakeDaemon {
   readonly received: Received[] = [];
   readonly tasks = new Map<string, Task>();
-  /** Called for every request that is about no task. */
+  /** Handles all requests other than the built-in task and event endpoints. */
   handle = noAnswer;
-  /** False: the event stream answers 501. */
+  /** If false, the event stream is unavailable and responds with 501 by default. */
   hasEvents = true;
   private readonly folder = mkdtempSync(join(tmpdir(), 'ryokan-cli-'));
   readonly socket = join(this.folder, 'daemon.sock');
@@ -47,7 +47,7 @@ export class FakeDaemon {
     await new Promise<void>((resolve) => server.listen(this.socket, resolve));
   }
 
-  /** Goes away as a stopped daemon does; `open` brings it back with its tasks. */
+  /** Simulates a daemon shutdown. `open` restarts the server with its tasks intact. */
   async stop(): Promise<void> {
     const { server } = this;
     this.server = undefined;
@@ -135,7 +135,7 @@ export class FakeDaemon {
   }
 }
 
-/** For all tests of a file; each finds it as new. */
+/** Creates a fake daemon that is shared by all tests of a file and reset between tests. */
 export function fakeDaemon(): FakeDaemon {
   const daemon = new FakeDaemon();
   beforeEach(() => daemon.open());

@@ -1,15 +1,16 @@
-/** Errors of the command line and the exit codes they map to. */
+/** CLI error types and their exit codes. */
 
 /**
- * - 0: done, also with warnings
- * - 255: the API refused the call, or the task failed: what scripts written for Proxmox VE see
- * - 2: wrong usage, nothing was sent
- * - 1: the node could not be reached, or the command failed on this side
- * - 130: left with Ctrl-C while a task went on
+ * Exit codes:
+ * - 0: success, including success with warnings
+ * - 255: the API rejected the request or the task failed, as scripts written for Proxmox VE expect
+ * - 2: usage error, and no request was sent
+ * - 1: the node is unreachable, or the command failed locally
+ * - 130: the user pressed Ctrl-C and the task is still running
  */
 export const exitCode = { ok: 0, local: 1, usage: 2, refused: 255, interrupted: 130 } as const;
 
-/** The command line does not make sense; `command` are its words, so that its synopsis can be shown. */
+/** The command line is invalid. `command` is the command name, which is used to print its synopsis. */
 export class UsageError extends Error {
   readonly command: string | undefined;
   constructor(message: string, command?: string) {
@@ -19,10 +20,10 @@ export class UsageError extends Error {
   }
 }
 
-/** The API answered with an error. */
+/** The API returned an error response. */
 export class ApiError extends Error {
   readonly status: number;
-  /** One text per parameter. */
+  /** Error messages, keyed by parameter name. */
   readonly errors: Readonly<Record<string, string>>;
   constructor(status: number, message: string, errors: Readonly<Record<string, string>> = {}) {
     super(message);
@@ -32,7 +33,7 @@ export class ApiError extends Error {
   }
 }
 
-/** Nothing answers, or this side cannot go on. */
+/** The daemon is unreachable, or the command failed on the client side. */
 export class LocalError extends Error {
   constructor(message: string, options: { cause?: unknown } = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -45,7 +46,7 @@ export function exitCodeOf(error: unknown): number {
   return error instanceof ApiError ? exitCode.refused : exitCode.local;
 }
 
-/** What a person sees on stderr: the message, then one line per parameter. */
+/** Formats an error for stderr: the message, followed by one line per invalid parameter. */
 export function errorText(error: unknown): string {
   if (!(error instanceof Error)) return `${String(error)}\n`;
   const lines = [error.message.trimEnd()];

@@ -1,10 +1,13 @@
-/** Help texts: the list of a group's commands, and one command with its parameters. */
+/** Generates help text: the command list of a group and the parameter reference of a command. */
 import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
 import { localCommands } from './commands/local-commands.ts';
 import type { CliHelp, CliManifest, ParamDef, ParamHelp } from './manifest.ts';
 import { wrap } from './output/width.ts';
 
-/** Columns of help where the terminal does not say, and at most: longer lines are hard to read. */
+/**
+ * Default and maximum width of help text. The default applies if the terminal width is unknown, and the
+ * maximum keeps lines readable.
+ */
 const defaultColumns = 80;
 const mostColumns = 100;
 
@@ -15,7 +18,7 @@ export interface DescribedCommand {
   readonly paramHelp: (name: string) => ParamHelp;
 }
 
-/** Every command with words of its own, sorted. */
+/** Returns all named commands, sorted by name. */
 export function describedCommands(manifest: CliManifest, help: CliHelp): DescribedCommand[] {
   const fromRegistry = manifest.methods.flatMap((method, i): DescribedCommand[] => {
     if (method.command === undefined || localCommands.some((one) => one.spec.words === method.command))
@@ -40,7 +43,7 @@ export function describedCommands(manifest: CliManifest, help: CliHelp): Describ
   return [...fromRegistry, ...own].sort((a, b) => (a.spec.words < b.spec.words ? -1 : 1));
 }
 
-/** `qm start <vmid> [OPTIONS]`. */
+/** Returns the usage line of a command, such as `qm start <vmid> [OPTIONS]`. */
 export function synopsis(spec: CommandSpec): string {
   const args = spec.args.map((name) => (spec.required.includes(name) ? `<${name}>` : `[<${name}>]`));
   const needed = spec.required
@@ -60,7 +63,7 @@ function valueWord(def: ParamDef | undefined): string {
   return def.type;
 }
 
-/** One command with everything it takes. */
+/** Returns the help text of a command, including all its parameters. */
 export function commandHelp(command: DescribedCommand, columns: number | undefined): string {
   const { spec } = command;
   const width = Math.min(columns ?? defaultColumns, mostColumns);
@@ -122,7 +125,7 @@ function impliedText(spec: CommandSpec, name: string): string | undefined {
 const familyText = (name: string, def: ParamDef): string | undefined =>
   def.family === undefined ? undefined : `n: 0 to ${def.family - 1}, as in --${name.replace('[n]', '0')}`;
 
-/** The commands of a group with the first sentence of each. */
+/** Returns the help text of a group, with the synopsis and description of each command. */
 export function groupHelp(
   group: string,
   commands: readonly DescribedCommand[],
@@ -142,7 +145,7 @@ export function groupHelp(
   return `${lines.join('\n')}\n`;
 }
 
-/** Options that every command has, and the exit codes. */
+/** Returns the help text for the common options and exit codes. */
 export function commonHelp(columns: number | undefined): string {
   const width = Math.min(columns ?? defaultColumns, mostColumns);
   const lines = ['Common options:', ''];

@@ -1,4 +1,4 @@
-/** Commands that are more than one API call, or none. */
+/** Interface of hand-written commands, which make several API calls or none at all. */
 import type { ParsedArguments } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
 import type { ParamHelp } from './manifest.ts';
@@ -8,13 +8,13 @@ export interface LocalCommand {
   readonly spec: CommandSpec;
   readonly description: string;
   readonly paramHelp: Readonly<Record<string, ParamHelp>>;
-  /** Tables of this command have no lines. */
+  /** Print the tables of this command without borders. */
   readonly plain?: true;
-  /** Returns the exit code. */
+  /** Runs the command and returns its exit code. */
   readonly run: (session: Session, parsed: ParsedArguments) => Promise<number>;
 }
 
-/** A parameter that was given once; undefined when it was not. */
+/** Returns the value of a single-valued parameter, or undefined if it was not passed. */
 export function single(parsed: ParsedArguments, name: string): string | undefined {
   const value = parsed.params[name];
   return Array.isArray(value) ? value[0] : value;

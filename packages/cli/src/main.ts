@@ -1,6 +1,6 @@
 /**
- * The program behind qm, pvesm, pvesh and the others. It is told which by the name of the link it was called by, or by
- * its first argument.
+ * Entry point of qm, pvesm, pvesh and the other commands. The command is selected by the name of the symlink,
+ * or by the first argument.
  */
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -13,7 +13,7 @@ import { askLine, askSecret } from './secret-input.ts';
 import type { System } from './system.ts';
 import { UnixTransport } from './transport.ts';
 
-/** The folder of this program and of the files that the build puts beside it (build.ts). */
+/** Directory of the CLI bundle and the files that build.ts writes next to it. */
 declare const __dirname: string;
 
 const readJson = <T>(name: string): T => JSON.parse(readFileSync(join(__dirname, name), 'utf8')) as T;
@@ -76,13 +76,16 @@ const system: System = {
   sleep,
 };
 
-// `qm list | head -1`: the reader has what it wanted.
+// EPIPE is not an error. The reader closed the pipe early, as in `qm list | head -1`.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(0);
   throw error;
 });
 
-/** `bin/qm start 100` and `cli.cjs qm start 100` are the same. */
+/**
+ * Returns the arguments starting with the command name, so that `bin/qm start 100` and `cli.cjs qm start 100`
+ * are equivalent.
+ */
 function commandLine(): string[] {
   const [, program = '', ...args] = process.argv;
   const name = basename(program);

@@ -1,4 +1,6 @@
-/** Makes the manifest (manifest.ts) from method records. Runs at build time and in tests, never in a CLI call. */
+/**
+ * Builds the CLI manifest (manifest.ts) from the method definitions. Runs only at build time and in tests.
+ */
 import type { Method } from '@ryokan/api/method.ts';
 import { propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
@@ -18,7 +20,7 @@ export interface BuiltManifest {
   readonly help: CliHelp;
 }
 
-/** `version` is the product's version, shown by `ryokan --version`. */
+/** Builds the manifest and help texts. `version` is the Ryokan version that `ryokan --version` prints. */
 export function buildCliManifest(methods: readonly Method[], version: string): BuiltManifest {
   const shared = new SharedDefs();
   const cliMethods = methods.map((method) => cliMethod(method, shared));
@@ -28,7 +30,10 @@ export function buildCliManifest(methods: readonly Method[], version: string): B
   };
 }
 
-/** Gives equal parameter definitions one index: qm create and qm set share hundreds. */
+/**
+ * Deduplicates parameter definitions by index. For example, `qm create` and `qm set` share hundreds of
+ * parameters.
+ */
 class SharedDefs {
   readonly defs: ParamDef[] = [];
   readonly help: ParamHelp[] = [];
@@ -122,7 +127,10 @@ function paramHelp(schema: TSchema): ParamHelp {
 const defaultText = (value: unknown): string =>
   value === true ? '1' : value === false ? '0' : typeof value === 'string' ? value : JSON.stringify(value);
 
-/** `[model=]<e1000|virtio> [,bridge=<pve-bridge-id>] ...`: the default key first, then the rest as declared. */
+/**
+ * Returns the syntax of a property string, such as `[model=]<e1000|virtio> [,bridge=<bridge-id>] ...`. The
+ * default key comes first, followed by the other fields in declaration order.
+ */
 export function propertySynopsis(fields: TObject): string {
   const required = new Set(fields.required ?? []);
   const entries = Object.entries(fields.properties as Record<string, TSchema>).filter(

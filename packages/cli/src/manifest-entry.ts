@@ -1,4 +1,4 @@
-/** What the build runs to make the manifests: all method records of the registry as it is now. */
+/** Build entry point that generates the manifests from all methods in the current registry. */
 import '@ryokan/api/methods/index.ts';
 import { allMethods } from '@ryokan/api/method.ts';
 import { type BuiltManifest, buildCliManifest } from './manifest-build.ts';

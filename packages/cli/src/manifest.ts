@@ -1,22 +1,23 @@
 /**
- * The command line's view of the method registry, made at build time (manifest-build.ts) so that a call need not load
- * and build every schema. Two files: what parsing needs, and the texts that only help and completion need.
+ * Compact form of the method registry for the CLI. It is generated at build time (manifest-build.ts), so that
+ * the CLI does not have to construct every schema at startup. One file holds the data for parsing, and a
+ * second file holds the texts for help and completion.
  */
 export type Verb = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
 export type ParamType = 'string' | 'integer' | 'number' | 'boolean' | 'array';
 
-/** One kind of parameter; equal ones are stored once and shared by index. */
+/** Parameter definition. Identical definitions are stored once and referenced by index. */
 export interface ParamDef {
   readonly type: ParamType;
   /** Named format of the API, such as `pve-vmid`; names ending in `-list` take several values. */
   readonly format?: string;
   readonly enum?: readonly string[];
-  /** Members of a numbered family: the parameter `net[n]` with 32 members takes net0 to net31. */
+  /** Size of a numbered family. For example, `net[n]` with a size of 32 accepts net0 to net31. */
   readonly family?: number;
 }
 
-/** What a method answers with. `fields` are the columns of a list or the keys of an object, in order. */
+/** Shape of a method's result. `fields` lists the columns of a list or the keys of an object, in order. */
 export interface ResultShape {
   readonly kind: 'none' | 'value' | 'object' | 'list';
   readonly fields?: readonly ResultField[];
@@ -25,25 +26,25 @@ export interface ResultShape {
 export interface ResultField {
   readonly name: string;
   readonly type?: ParamType;
-  /** How text output writes the value: bytes, timestamp, duration, fraction. */
+  /** Formatter for text output: bytes, timestamp, duration or fraction. */
   readonly renderer?: string;
 }
 
 export interface CliMethod {
   readonly id: string;
   readonly verb: Verb;
-  /** Path below /api2/json with `{param}` fragments. */
+  /** Path below /api2/json, with `{param}` placeholders. */
   readonly path: string;
-  /** Index into `defs` by parameter name, those of the path included. */
+  /** Maps each parameter name, including path parameters, to an index into `defs`. */
   readonly params: Readonly<Record<string, number>>;
   readonly required?: readonly string[];
-  /** Answers with a UPID. */
+  /** The method starts a task and returns its UPID. */
   readonly task?: true;
   /** Passes unknown parameters through. */
   readonly open?: true;
   readonly transport?: 'upload' | 'websocket' | 'events';
   readonly result: ResultShape;
-  /** Words of the command: `qm disk resize`. Without it the method is reached by its path only. */
+  /** Command name, such as `qm disk resize`. A method without a name can only be called by its path. */
   readonly command?: string;
   readonly args?: readonly string[];
   readonly aliases?: readonly string[];
@@ -56,7 +57,7 @@ export interface CliManifest {
   readonly methods: readonly CliMethod[];
 }
 
-/** Texts for a ParamDef, at the same index. */
+/** Help texts for the `ParamDef` with the same index. */
 export interface ParamHelp {
   readonly description?: string;
   readonly default?: string;
@@ -64,19 +65,19 @@ export interface ParamHelp {
   readonly maximum?: number;
   readonly maxLength?: number;
   readonly pattern?: string;
-  /** The fields of a property string: `[file=]<volume> [,cache=<none|...>]`. */
+  /** Syntax of a property string, such as `[file=]<volume> [,cache=<none|...>]`. */
   readonly synopsis?: string;
 }
 
 export interface CliHelp {
   readonly defs: readonly ParamHelp[];
-  /** Description of each method, in the order of the manifest. */
+  /** Description of each method, in manifest order. */
   readonly methods: readonly string[];
 }
 
 export type Params = Readonly<Record<string, ParamDef>>;
 
-/** The parameters of a method with their definitions. */
+/** Returns the parameter definitions of a method, keyed by name. */
 export function paramsOf(manifest: CliManifest, method: CliMethod): Params {
   const params: Record<string, ParamDef> = {};
   for (const [name, index] of Object.entries(method.params)) {
@@ -86,7 +87,10 @@ export function paramsOf(manifest: CliManifest, method: CliMethod): Params {
   return params;
 }
 
-/** The key in `params` that stands for `name`: itself, or the family `net[n]` for `net3`. */
+/**
+ * Returns the key in `params` for an option name. This is the name itself, or a family key such as `net[n]`
+ * for `net3`.
+ */
 export function paramKey(params: Params, name: string): string | undefined {
   if (Object.hasOwn(params, name)) return name.endsWith(']') ? undefined : name;
   const match = /^(.*\D)(0|[1-9]\d*)$/.exec(name);
@@ -98,19 +102,22 @@ export function paramKey(params: Params, name: string): string | undefined {
 
 export interface PathMatch {
   readonly method: CliMethod;
-  /** Values of the path's parameters, decoded. */
+  /** Decoded values of the path parameters. */
   readonly values: Readonly<Record<string, string>>;
 }
 
-/** Below these, everything to the end of the path is one value, slashes included. */
+/** Path parameters that consume the rest of the path, including slashes. */
 const restOfPath = new Set(['volume', 'cidr']);
 
-/** Splits an API path as people type it: doubled and trailing slashes do not count. */
+/** Splits an API path into segments, ignoring repeated and trailing slashes. */
 export function pathSegments(path: string): string[] {
   return path.split('/').filter((part) => part !== '');
 }
 
-/** The values by which `segments` fit `template`; undefined when they do not. */
+/**
+ * Matches `segments` against a path template. Returns the path parameter values, or undefined if there is no
+ * match.
+ */
 export function matchTemplate(
   template: string,
   segments: readonly string[],
@@ -134,7 +141,10 @@ export function matchTemplate(
   return segments.length === parts.length ? values : undefined;
 }
 
-/** All methods on a path, one a verb. A fixed word in a template goes before a `{param}` at the same place. */
+/**
+ * Returns the methods that match a path, at most one per verb. A literal segment takes precedence over a
+ * `{param}` placeholder.
+ */
 export function methodsAt(manifest: CliManifest, path: string): PathMatch[] {
   const segments = pathSegments(path);
   const found = new Map<Verb, PathMatch>();

@@ -1,4 +1,4 @@
-/** The built program as people start it: by the name of a link, on a terminal, in a pipe. */
+/** Tests the built CLI as a real process: invoked through a symlink, on a terminal and in a pipeline. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { buildCli } from '../build.ts';
 import { FakeDaemon } from './daemon-testbed.ts';
 
-// Each test starts programs, which takes long while the machine is busy with other tests.
+// Each test spawns processes, which is slow when other tests load the machine.
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-program-'));
@@ -133,7 +133,10 @@ describe('qm terminal', () => {
     readonly code: Promise<number>;
   }
 
-  /** A shell that runs the command and then says whether the terminal echoes again. */
+  /**
+   * Runs `qm terminal` in a pseudo-terminal and then `stty -a`, so that tests can check that the terminal
+   * mode was restored.
+   */
   function open(args: string): Terminal {
     let screen = '';
     received = '';

@@ -1,4 +1,4 @@
-/** Calls one API method with parsed parameters and shows its answer. */
+/** Calls an API method with the parsed parameters and prints the response. */
 import { type ParamValues, type ParsedArguments, requireAll } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
@@ -11,7 +11,10 @@ import { machineText, resultText } from './output/render.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
 
-/** Runs a method as a command; `parsed` belongs to commandOf(method). Returns the exit code. */
+/**
+ * Runs an API method as a command and returns the exit code. `parsed` must have been parsed against
+ * `commandOf(method)`.
+ */
 export async function runMethod(
   session: Session,
   method: CliMethod,
@@ -27,7 +30,7 @@ export async function runMethod(
   return showAnswer(session, method, data, presenterOf(method.command ?? ''), params);
 }
 
-/** Parameters as they are sent: secrets asked for, keys read from their files. */
+/** Returns the final request parameters, after prompting for secrets and reading SSH key files. */
 export async function readParams(
   session: Session,
   spec: CommandSpec,
@@ -37,13 +40,13 @@ export async function readParams(
   for (const name of parsed.prompts) params[name] = await session.system.askSecret(`${name}: `);
   if (spec.words === 'pvecm add') Object.assign(params, await askForJoin(session.system, params));
   const keys = params.sshkeys;
-  // The API takes keys percent-encoded; people have them in a file.
+  // The API expects percent-encoded keys, but users pass the path of a key file.
   if (typeof keys === 'string' && spec.params.sshkeys?.format === 'urlencoded') {
     const text = session.system.readText(keys);
     if (text !== undefined) params.sshkeys = encodeURIComponent(text.trim());
     else if (keys.includes('/')) throw new UsageError(`--sshkeys: cannot read ${keys}`, spec.words);
   }
-  // `pct create` takes them as they are, and the original a file as well.
+  // `pct create` accepts the keys inline or, as in Proxmox VE, as a file path.
   const plain = params['ssh-public-keys'];
   if (typeof plain === 'string' && plain.startsWith('/')) {
     const text = session.system.readText(plain);
@@ -53,7 +56,9 @@ export async function readParams(
   return params;
 }
 
-/** The local node, and the storage that a volume id names. */
+/**
+ * Fills in omitted parameters: `node` defaults to the local node, and `storage` is taken from the volume ID.
+ */
 function fillImplied(session: Session, spec: CommandSpec, params: ParamValues): void {
   if (spec.implied.includes('node') && (params.node === undefined || params.node === 'localhost')) {
     params.node = session.localNode;
@@ -70,7 +75,10 @@ function fillImplied(session: Session, spec: CommandSpec, params: ParamValues): 
   }
 }
 
-/** Puts parameters into the path; `rest` goes as query or form. */
+/**
+ * Substitutes parameters into a path template. `rest` holds the remaining parameters for the query string or
+ * form body.
+ */
 export function fillPath(
   template: string,
   params: ParamValues,
@@ -86,7 +94,7 @@ export function fillPath(
   return { path, rest };
 }
 
-/** Follows the task that was started, or prints the result. */
+/** Follows the task if the method started one, and otherwise prints the result. Returns the exit code. */
 export async function showAnswer(
   session: Session,
   method: CliMethod,
@@ -102,7 +110,7 @@ export async function showAnswer(
   if (output.quiet) return exitCode.ok;
   const machine = await machineText(data, output.format, system.loadYaml);
   if (machine !== undefined) {
-    // A change without a result says nothing, in JSON as in text.
+    // A write that returns null prints nothing, in any output format.
     if (method.verb === 'GET' || data !== null) system.out(machine);
     return exitCode.ok;
   }
@@ -112,14 +120,17 @@ export async function showAnswer(
   return exitCode.ok;
 }
 
-/** `--limit` for lists whose method has no such parameter of its own. */
+/** Applies `--limit` on the client side if the method has no `limit` parameter. */
 function limited(data: unknown, method: CliMethod, limit: number | undefined): unknown {
   return limit === undefined || !Array.isArray(data) || 'limit' in method.params
     ? data
     : data.slice(0, limit);
 }
 
-/** In text the log goes to stdout; in the machine formats stdout is for the result alone. */
+/**
+ * Follows a task. The log goes to stdout in text format, and to stderr with JSON or YAML so that stdout
+ * contains only the result.
+ */
 async function followTaskOf(session: Session, upid: string, printUpid: boolean): Promise<number> {
   const { system, output } = session;
   const isText = output.format === 'text';

@@ -1,12 +1,12 @@
-/** Answers from the keyboard. Of passwords nothing is shown while they are typed. */
+/** Interactive prompts. Passwords are read without echo. */
 import { LocalError } from './errors.ts';
 
-/** One line: typed without echo on a terminal, else the first line of stdin. */
+/** Reads a secret from the terminal without echo. If stdin is not a terminal, reads its first line. */
 export function askSecret(prompt: string): Promise<string> {
   return process.stdin.isTTY ? askOnTerminal(prompt) : firstLine();
 }
 
-/** A line that shows as it is typed, on a terminal. */
+/** Reads a line from the terminal with echo enabled. */
 export async function askLine(prompt: string): Promise<string> {
   const { createInterface } = await import('node:readline/promises');
   const lines = createInterface({ input: process.stdin, output: process.stderr });

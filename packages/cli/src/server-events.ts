@@ -1,12 +1,18 @@
-/** Reads a text/event-stream (HTML standard, section 9.2): only `event` and `data` fields matter here. */
+/**
+ * Parser for text/event-stream (HTML standard, section 9.2). Only the `event` and `data` fields are
+ * supported.
+ */
 
 export interface ServerEvent {
   readonly type: string;
-  /** JSON text. */
+  /** JSON-encoded payload. */
   readonly data: string;
 }
 
-/** Events as their blank line arrives; a rest without one is dropped, as the standard says. */
+/**
+ * Yields each event when its terminating blank line arrives. An unterminated event at the end of the stream
+ * is discarded, as the standard requires.
+ */
 export async function* readServerEvents(pieces: AsyncIterable<Uint8Array>): AsyncIterable<ServerEvent> {
   const decoder = new TextDecoder();
   let pending = '';

@@ -1,4 +1,4 @@
-/** One run of a command: the node it speaks to, and how it writes. */
+/** Context of one command invocation: the connection to the node and the output settings. */
 import type { CommonOption } from './command.ts';
 import { LocalError } from './errors.ts';
 import type { CliManifest } from './manifest.ts';
@@ -12,7 +12,7 @@ export class Session {
   readonly system: System;
   readonly dataDir: string;
   readonly output: OutputOptions;
-  /** Options as given, for commands that look at more than output. */
+  /** Raw common options, for commands that need more than the output settings. */
   readonly given: Partial<Record<CommonOption, string>>;
   private connected: Transport | undefined;
   private node: string | undefined;
@@ -38,14 +38,13 @@ export class Session {
     return this.connected;
   }
 
-  /** The name of the local node. */
   get localNode(): string {
     this.node ??= readNodeName(this.system, this.dataDir);
     return this.node;
   }
 }
 
-/** Where the node's state stands: the option, the environment, the usual place. */
+/** Returns the data directory: the `--data` option, else `RYOKAN_DATA`, else the default. */
 export function dataDirOf(system: Pick<System, 'env'>, option: string | undefined): string {
   return option ?? (system.env.RYOKAN_DATA || defaultDataDir);
 }

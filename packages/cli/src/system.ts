@@ -1,4 +1,7 @@
-/** What a command sees of the machine around it; the real one is made in main.ts, tests bring their own. */
+/**
+ * Interface between commands and the operating system. main.ts provides the real implementation, and tests
+ * provide fakes.
+ */
 import type { HostCertificate } from './commands/join-questions.ts';
 import type { CliHelp, CliManifest } from './manifest.ts';
 import type { Transport } from './transport.ts';
@@ -8,29 +11,32 @@ export interface System {
   readonly manifest: () => CliManifest;
   readonly help: () => CliHelp;
   readonly loadYaml: () => Promise<(value: unknown) => string>;
-  /** The API of the node whose state stands in `dataDir`. */
+  /** Connects to the API of the node whose data directory is `dataDir`. */
   readonly connect: (dataDir: string) => Transport;
-  /** When the login over a network began that the command is used in, as in commands/login.ts. */
+  /**
+   * Returns the start time of the current remote login session, or undefined for a local login. See
+   * commands/login.ts.
+   */
   readonly loginOverNetwork: (dataDir: string) => number | undefined;
-  /** Content of a small file; undefined when it is not there. */
+  /** Reads a small text file. Returns undefined if the file does not exist. */
   readonly readText: (path: string) => string | undefined;
   readonly out: (text: string) => void;
   readonly err: (text: string) => void;
   readonly stdoutIsTerminal: boolean;
   readonly stderrIsTerminal: boolean;
-  /** Columns of the terminal on stdout; undefined when it is none. */
+  /** Terminal width in columns. Undefined if stdout is not a terminal. */
   readonly columns: number | undefined;
-  /** Asks for a secret without showing it; reads one line when stdin is no terminal. */
+  /** Prompts for a secret without echo. Reads one line from stdin if it is not a terminal. */
   readonly askSecret: (prompt: string) => Promise<string>;
-  /** Asks for a line that shows as it is typed; undefined when there is nobody to ask. */
+  /** Prompts for a line with echo. Undefined if stdin is not a terminal. */
   readonly askLine: ((prompt: string) => Promise<string>) | undefined;
   readonly hostCertificate: (hostname: string) => Promise<HostCertificate | undefined>;
-  /** Calls `handler` on each Ctrl-C; returns how to take that back. */
+  /** Calls `handler` on each Ctrl-C. Returns a function that removes the handler. */
   readonly onInterrupt: (handler: () => void) => () => void;
   readonly sleep: (milliseconds: number, signal?: AbortSignal) => Promise<void>;
 }
 
-/** Does the locale write UTF-8? Decides which characters draw tables. */
+/** Returns true if the locale uses UTF-8, in which case tables use box-drawing characters. */
 export function isUtf8(env: System['env']): boolean {
   const locale = env.LC_ALL || env.LC_CTYPE || env.LANG || '';
   return /utf-?8/i.test(locale);

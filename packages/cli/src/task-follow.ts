@@ -1,13 +1,14 @@
 /**
- * Follows a task to its end: log lines as they come, progress on a terminal. The event stream makes it live; the log
- * and the status themselves are what counts, so a lost stream or a restarted daemon only makes it slower.
+ * Follows a task until it finishes, printing its log and, on a terminal, its progress. The task's status and
+ * log endpoints are the source of truth. The event stream only reduces latency, so a lost stream or a daemon
+ * restart just delays the output.
  */
 import { exitCode, LocalError } from './errors.ts';
 import { printable, textWidth } from './output/width.ts';
 import type { Session } from './session.ts';
 
 export interface TaskEnd {
-  /** `OK`, `WARNINGS: 2` or the error. */
+  /** `OK`, a warning count such as `WARNINGS: 2`, or the error message. */
   readonly status: string;
   readonly exitCode: number;
 }
@@ -22,7 +23,7 @@ interface TaskState {
   readonly exitstatus?: string;
 }
 
-/** The node in a UPID; undefined when the text is none. */
+/** Returns the node name in a UPID, or undefined if `text` is not a UPID. */
 export function upidNode(text: unknown): string | undefined {
   return typeof text === 'string' ? /^UPID:([^:\s]+):(?:[^:\s]*:){6}$/.exec(text)?.[1] : undefined;
 }
@@ -30,20 +31,22 @@ export function upidNode(text: unknown): string | undefined {
 export const taskExitCode = (status: string): number =>
   status === 'OK' || status.startsWith('WARNINGS') ? exitCode.ok : exitCode.refused;
 
-/** How long an unreachable daemon may take to come back (ms). */
+/** Maximum time to wait for an unreachable daemon to come back. */
 const patience = 30_000;
-/** How often to look when events arrive, and when they do not (ms). */
+/**
+ * Polling intervals. The slow one applies while the event stream is connected, and the fast one otherwise.
+ */
 const slowPoll = 5000;
 const quickPoll = 250;
 
 export interface FollowOptions {
-  /** Only looking on: Ctrl-C leaves the task alone at once. */
+  /** If true, the first Ctrl-C detaches without stopping the task. */
   readonly watchOnly?: boolean;
 }
 
 /**
- * Shows the task until it has ended. The first Ctrl-C asks it to stop, the second leaves it alone.
- * `write` takes the log lines.
+ * Follows a task until it finishes and passes its log lines to `write`. The first Ctrl-C asks the task to
+ * stop. The second one detaches and leaves it running.
  */
 export async function followTask(
   session: Session,
@@ -117,7 +120,7 @@ class TaskFollower {
     this.nudge();
   }
 
-  /** The task's state after its log was shown; undefined while the daemon is away. */
+  /** Fetches the task status and prints any new log lines. Retries while the daemon is unreachable. */
   private async look(): Promise<TaskState | undefined> {
     const until = Date.now() + patience;
     for (;;) {
@@ -127,7 +130,8 @@ class TaskFollower {
         if (state.status !== 'stopped') await this.drainLog();
         return state;
       } catch (error) {
-        // A daemon that restarts is away for a moment; its tasks go on. After Ctrl-C nothing waits for it.
+        // Tasks survive a daemon restart, so retry connection errors until the timeout or until the user
+        // detaches with Ctrl-C.
         if (!(error instanceof LocalError) || Date.now() > until || this.interrupts > 1) throw error;
         await this.session.system.sleep(quickPoll);
       }
@@ -140,7 +144,7 @@ class TaskFollower {
       limit: '0',
     });
     const lines = data as LogLine[];
-    // A log without further lines answers one line that says so, numbered 1.
+    // If there are no new lines, the API returns a single placeholder line with the number 1.
     if (lines.length === 1 && lines[0]?.n === 1 && lines[0].t === 'no content') return;
     for (const line of lines) this.show(line);
   }
@@ -148,7 +152,7 @@ class TaskFollower {
   private show(line: LogLine): void {
     if (line.n !== this.shown + 1) return;
     this.shown = line.n;
-    // The end of the task is told by the exit code and, when it failed, on stderr.
+    // Skip the final status line. The outcome is reported through the exit code and, on failure, on stderr.
     if (/^TASK (OK$|ERROR: |WARNINGS: )/.test(line.t)) return;
     this.clearProgress();
     this.write(`${printable(line.t)}\n`);
@@ -165,14 +169,14 @@ class TaskFollower {
         this.receive(event.type, JSON.parse(event.data) as Record<string, unknown>);
       }
     } catch {
-      // Polling goes on without the stream.
+      // Fall back to polling.
     }
     this.live = false;
     this.nudge();
   }
 
   private receive(type: string, data: Record<string, unknown>): void {
-    // Lines written before this moment came without an event.
+    // Poll once, because lines logged before the stream connected were not sent as events.
     if (type === 'hello') {
       this.live = true;
       this.nudge();
@@ -221,12 +225,12 @@ class TaskFollower {
   }
 
   private clearProgress(): void {
-    // Back to the line's start and clear to its end (ECMA-48 EL).
+    // Move to the start of the line and erase it (ECMA-48 EL).
     if (this.progressLine !== '' && this.drawsProgress) this.session.system.err('\r\x1b[K');
   }
 }
 
-/** Follows a task and tells how it ended; the exit code of the command. */
+/** Follows a task, prints any error or warning summary to stderr, and returns the exit code. */
 export async function followAndReport(
   session: Session,
   upid: string,

@@ -1,4 +1,4 @@
-/** For tests: a small registry of its own, and a system whose output is kept in memory. */
+/** Test helpers: a small method registry and a fake `System` that captures output in memory. */
 import type { Method } from '@ryokan/api/method.ts';
 import { PropertyString } from '@ryokan/api/schema/property-string.ts';
 import { Bytes, Enum, Format, family, Node, Null, StorageId, Type, Vmid } from '@ryokan/api/schema/types.ts';
@@ -184,11 +184,11 @@ export interface RunResult {
 }
 
 export interface TestRun extends Partial<System> {
-  /** The daemon's socket. */
+  /** Path of the daemon's socket. */
   readonly socket?: string;
 }
 
-/** Runs a command line against the small registry; the node is called `pve1`. */
+/** Runs a command line against the test registry. The local node is named `pve1`. */
 export async function runTest(argv: readonly string[], options: TestRun = {}): Promise<RunResult> {
   const { socket, ...overrides } = options;
   const built = testManifest();

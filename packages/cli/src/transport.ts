@@ -1,4 +1,7 @@
-/** Calls to the API. One interface, so that a connection over TLS to another host can stand beside the Unix socket. */
+/**
+ * API client of the CLI. `Transport` is an interface so that a TLS connection to another host can be added
+ * next to the Unix socket.
+ */
 import type { IncomingMessage } from 'node:http';
 import { loginHeader } from '@ryokan/api/method.ts';
 import type { ParamValues } from './arguments.ts';
@@ -6,7 +9,7 @@ import { ApiError, LocalError } from './errors.ts';
 import type { Verb } from './manifest.ts';
 import { readServerEvents, type ServerEvent } from './server-events.ts';
 
-/** What stands around `data` in an answer. */
+/** Envelope of an API response. */
 export interface Envelope {
   readonly data: unknown;
   readonly total?: number;
@@ -19,11 +22,14 @@ export interface CallOptions {
 
 export interface Transport {
   /**
-   * Calls `path` below /api2/json (already percent-encoded, without a query). Throws ApiError when the API refuses,
-   * LocalError when nothing answers.
+   * Calls `path` below /api2/json. The path must be percent-encoded and have no query string. Throws
+   * `ApiError` for an error response, and `LocalError` if the daemon is unreachable.
    */
   call(verb: Verb, path: string, params: ParamValues, options?: CallOptions): Promise<Envelope>;
-  /** Server-sent events until the server or `signal` ends them. Throws like `call`. */
+  /**
+   * Yields server-sent events until the server closes the stream or `signal` aborts. Throws the same errors
+   * as `call`.
+   */
   events(path: string, params: ParamValues, signal: AbortSignal): AsyncIterable<ServerEvent>;
 }
 
@@ -33,11 +39,11 @@ interface Outgoing {
   readonly signal?: AbortSignal;
 }
 
-/** The daemon's own socket: plain HTTP, the caller is root@pam by being able to open it. */
+/** Plain HTTP over the daemon's Unix socket. Any caller that can open the socket is treated as root@pam. */
 export class UnixTransport implements Transport {
   private readonly socketPath: string;
   private readonly headers: Readonly<Record<string, string>>;
-  /** `login`: when the login over a network began that the command is used in, if any. */
+  /** `login` is the start time of the current remote login session, if there is one. */
   constructor(socketPath: string, login?: number) {
     this.socketPath = socketPath;
     this.headers = { Host: 'localhost', ...(login === undefined ? {} : { [loginHeader]: String(login) }) };
@@ -78,7 +84,7 @@ export class UnixTransport implements Transport {
   }
 
   private async open(verb: Verb, path: string, outgoing: Outgoing): Promise<IncomingMessage> {
-    // Loaded here: help and completion of words go without.
+    // Imported lazily, because help and command name completion do not need HTTP.
     const { request } = await import('node:http');
     return new Promise((resolve, reject) => {
       const outbound = request(
@@ -98,7 +104,7 @@ export class UnixTransport implements Transport {
   }
 }
 
-/** Form fields; an array becomes a repeated key. */
+/** Encodes parameters as form fields. An array becomes a repeated key. */
 export function encodeFields(params: ParamValues): string {
   const fields = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) {
@@ -149,7 +155,7 @@ function parseEnvelope(text: string): RawEnvelope | undefined {
     const value: unknown = JSON.parse(text);
     return typeof value === 'object' && value !== null ? value : undefined;
   } catch {
-    // An empty 401, or a plain-text answer: the status line says enough.
+    // The body is empty (as with a 401) or plain text. The caller falls back to the status line.
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-/** `pvesm upload`: puts a file of this machine into a storage, by the way that uploads over HTTPS take. */
+/** `pvesm upload` copies a local file to a storage, using the same API steps as an HTTPS upload. */
 import { constants, promises as files } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
@@ -56,17 +56,17 @@ async function upload(session: Session, parsed: ParsedArguments): Promise<number
     if (value !== undefined) params[name] = value;
   }
   const send = sender(session, single(parsed, 'storage') ?? '', info.size);
-  // Name, content type and space are looked at before a byte is copied.
+  // Let the daemon check the name, content type and free space before any data is copied.
   await send('begin', params);
   const { randomBytes } = await import('node:crypto');
   const copy = join(session.dataDir, 'spool', `pveupload-${randomBytes(16).toString('hex')}`);
-  // Ctrl-C while copying: what was copied is removed.
+  // Catch Ctrl-C during the copy, so that the spool file is cleaned up.
   let interrupted = false;
   const release = session.system.onInterrupt(() => {
     interrupted = true;
   });
   try {
-    // Where the file system can, the copy shares its blocks with the original.
+    // Use a reflink if the file system supports it.
     await files
       .copyFile(file, copy, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE)
       .catch((cause: Error) => {
@@ -83,7 +83,10 @@ async function upload(session: Session, parsed: ParsedArguments): Promise<number
 
 type Send = (phase: 'begin' | 'commit', params: ParamValues) => Promise<unknown>;
 
-/** The gateway's two phases of an upload, asked for by root. */
+/**
+ * Returns a function that sends the `begin` and `commit` requests of an upload, which normally come from the
+ * gateway.
+ */
 function sender(session: Session, storage: string, size: number): Send {
   const node = encodeURIComponent(session.localNode);
   const path = `/nodes/${node}/storage/${encodeURIComponent(storage)}/upload`;
@@ -93,7 +96,7 @@ function sender(session: Session, storage: string, size: number): Send {
   };
 }
 
-/** Waits until the task has taken the copy over. */
+/** Waits for the task that moves the spool file into the storage, and returns the exit code. */
 async function finish(session: Session, answer: unknown): Promise<number> {
   const { system, output } = session;
   const write = output.quiet ? () => {} : output.format === 'text' ? system.out : system.err;

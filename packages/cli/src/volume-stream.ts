@@ -1,6 +1,7 @@
 /**
- * `pvesm export` and `pvesm import`: a volume to a file or `-` (standard output), and back. The node's own task reads and writes; `-` is a
- * pipe between it and this program, so that `pvesm export … - | ssh other pvesm import … -` works.
+ * `pvesm export` and `pvesm import` stream a volume to or from a file, or `-` for stdout and stdin. A task on
+ * the node does the I/O. For `-`, a FIFO connects the task to this process, so that
+ * `pvesm export … - | ssh other pvesm import … -` works.
  */
 import { execFileSync } from 'node:child_process';
 import { constants, createReadStream, createWriteStream, promises as files } from 'node:fs';
@@ -76,7 +77,7 @@ async function transfer(
   }
   const filename = single(parsed, 'filename') ?? '-';
   const path = `/nodes/${encodeURIComponent(session.localNode)}/volume-${direction}`;
-  // Standard output may be the volume.
+  // The task log goes to stderr, because stdout may carry the volume data.
   const follow = async (file: string): Promise<number> => {
     const { data } = await session.api.call('POST', path, { ...params, filename: file });
     const isTask = upidNode(data) !== undefined;
@@ -99,7 +100,7 @@ async function throughPipe(
         : pipeline(process.stdin, createWriteStream(pipe));
     copied.catch(() => {});
     const code = await follow(pipe);
-    // Whoever still waits for the other end of the pipe gets it, for a moment.
+    // Briefly open both ends of the FIFO, to unblock a reader or writer that is still waiting in `open`.
     await (await files.open(pipe, constants.O_RDWR | constants.O_NONBLOCK)).close();
     if (code === 0) await copied;
     return code;

@@ -1,7 +1,10 @@
-/** What a program written for an older interface would stumble over in today's. */
+/** Finds changes in the current interface that would break a client written for an older one. */
 import type { CommandPicture, InterfacePicture, OperationPicture, Shape } from './picture.ts';
 
-/** One line a change: `PUT /pools: vms is required now`. Additions and wider values are none. */
+/**
+ * Returns one line per breaking change, such as `PUT /pools: vms is required now`. Additions and relaxed
+ * constraints are not breaking.
+ */
 export function breakingChanges(old: InterfacePicture, now: InterfacePicture): string[] {
   const comparison = new Comparison(old, now);
   const operations = Object.entries(old.operations).flatMap(([name, operation]) => {
@@ -17,7 +20,10 @@ export function breakingChanges(old: InterfacePicture, now: InterfacePicture): s
   return [...operations, ...commands];
 }
 
-/** A command that has got another name keeps the old one as an alias: `qm disk import` for `qm importdisk`. */
+/**
+ * Finds a renamed command by its old name, which remains as an alias. For example, `qm importdisk` resolves
+ * to `qm disk import`.
+ */
 const aliased = (now: InterfacePicture, name: string): CommandPicture | undefined => {
   const [program, ...words] = name.split(' ');
   return Object.entries(now.commands).find(
@@ -31,7 +37,7 @@ function commandChanges(old: CommandPicture, now: CommandPicture): string[] {
   for (const [name, type] of Object.entries(old.options)) {
     const today = now.options[name];
     if (today === undefined) lines.push(`--${name} is gone`);
-    // A flag stands alone, all else takes the next word.
+    // Only a change to or from boolean matters, because flags take no value and all other options take one.
     else if ((type === 'boolean') !== (today === 'boolean')) lines.push(`--${name} is ${today} now`);
   }
   for (const name of now.required) if (!old.required.includes(name)) lines.push(`${name} is required now`);
@@ -55,7 +61,7 @@ class Comparison {
     ];
   }
 
-  /** `now` must take whatever `old` took. */
+  /** Reports values that the old parameter schema accepted and the new one rejects. */
   #accepted(name: string, oldPlace: number, nowPlace: number): string[] {
     const [old, now] = this.#shapes(oldPlace, nowPlace);
     const lines: string[] = [];
@@ -91,7 +97,7 @@ class Comparison {
     ];
   }
 
-  /** `now` must be readable by clients that read `old`. */
+  /** Reports changes to a result schema that a client of the old schema could not read. */
   #returned(name: string, oldPlace: number, nowPlace: number): string[] {
     const [old, now] = this.#shapes(oldPlace, nowPlace);
     if (old.type !== undefined && old.type !== now.type)
@@ -109,7 +115,7 @@ class Comparison {
       old.items !== undefined && now.items !== undefined ? compare(`${name}[]`, old.items, now.items) : [];
     const fields = Object.entries(old.fields ?? {}).flatMap(([field, place]) => {
       const today = now.fields?.[field];
-      // An object without fields takes and gives any.
+      // An object schema without fields allows any field.
       if (today === undefined) return now.fields ? [`${inside(name, field)} is gone`] : [];
       return compare(inside(name, field), place, today);
     });

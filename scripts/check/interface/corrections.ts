@@ -1,5 +1,6 @@
 /**
- * Changes of the interface that correct what was wrong, each as `breakingChanges` names it, with the reason. Nobody can have
- * relied on the old behaviour, or it was a danger.
+ * Intentional breaking changes that fix a defect, keyed by their line from `breakingChanges`, with the reason
+ * as the value. Add one only if no client can have relied on the old behavior, or if that behavior was
+ * dangerous.
  */
 export const corrections: Readonly<Record<string, string>> = {};

@@ -5,14 +5,14 @@ import { allCommands } from '../../../packages/cli/src/commands/all-commands.ts'
 import { buildCliManifest } from '../../../packages/cli/src/manifest-build.ts';
 import { type InterfacePicture, pictureOf } from './picture.ts';
 
-/** The interface of this checkout. */
+/** Returns a snapshot of this checkout's interface. */
 export function currentInterface(): InterfacePicture {
   const methods = allMethods();
   const { manifest, help } = buildCliManifest(methods, '');
   return pictureOf(methods, [...allCommands(manifest, help), everyCommand]);
 }
 
-/** Options that every command takes, under the name `*`. */
+/** Pseudo-command `*`, which holds the options common to all commands. */
 const everyCommand = {
   spec: { words: '*', args: [], params: commonOptions, required: [] },
   aliases: Object.keys(shortOptions),

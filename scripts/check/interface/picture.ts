@@ -1,12 +1,12 @@
 /**
- * All that programs rely on, in a form that can be kept and compared: operations with their parameters, accepted values and
- * results, and the commands of the command line client.
+ * A snapshot of everything that clients rely on, in a form that can be stored and compared. It covers the API
+ * operations with their parameters, accepted values and results, as well as the CLI commands.
  */
 import type { Method } from '@ryokan/api/method.ts';
 import { propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 
-/** A schema without texts for people. Numbers in it are places in `InterfacePicture.shapes`. */
+/** A schema without its descriptions. Nested schemas are indexes into `InterfaceSnapshot.shapes`. */
 export interface Shape {
   readonly type?: string;
   readonly format?: string;
@@ -17,10 +17,12 @@ export interface Shape {
   readonly maxLength?: number;
   readonly pattern?: string;
   readonly default?: unknown;
-  /** Other parameter that has to be given too. */
+  /** Another parameter that must be given together with this one. */
   readonly requires?: string;
   readonly items?: number;
-  /** Of an object, or of a property string; numbered ones once, `net[n]`, with their count. */
+  /**
+   * Fields of an object or a property string. Numbered fields appear once, as `net[n]`, with their `count`.
+   */
   readonly fields?: Readonly<Record<string, number>>;
   readonly required?: readonly string[];
   readonly count?: number;
@@ -29,14 +31,14 @@ export interface Shape {
 export interface OperationPicture {
   readonly params: number;
   readonly returns: number;
-  /** 0: API tokens cannot call it. */
+  /** Set to 0 if API tokens cannot call the operation. */
   readonly tokens?: 0;
   readonly task?: 1;
 }
 
 export interface CommandPicture {
   readonly args: readonly string[];
-  /** Options with their types. */
+  /** Maps option names to their types. */
   readonly options: Readonly<Record<string, string>>;
   readonly required: readonly string[];
   readonly aliases?: readonly string[];
@@ -44,13 +46,13 @@ export interface CommandPicture {
 
 export interface InterfacePicture {
   readonly shapes: readonly Shape[];
-  /** By verb and path. */
+  /** Keyed by HTTP method and path. */
   readonly operations: Readonly<Record<string, OperationPicture>>;
-  /** By words: `qm start`. */
+  /** Keyed by command name, such as `qm start`. */
   readonly commands: Readonly<Record<string, CommandPicture>>;
 }
 
-/** The part of a command's description that matters here; packages/cli has the whole. */
+/** The subset of a command definition that the snapshot needs. The full type is in packages/cli. */
 export interface Command {
   readonly spec: {
     readonly words: string;
@@ -102,7 +104,7 @@ const kept = [
   ],
 ] as const;
 
-/** Equal schemas have one place: qm create and qm set share hundreds. */
+/** Deduplicates schemas, because commands such as qm create and qm set share hundreds of them. */
 class Shapes {
   readonly all: Shape[] = [];
   readonly #places = new Map<string, number>();

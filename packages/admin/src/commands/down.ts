@@ -1,4 +1,7 @@
-/** `./ryokan down`: stops the daemon, and with it the gateway. Guests are processes of their own and go on. */
+/**
+ * Implements `./ryokan down`, which stops the daemon and its gateway. Guests are separate processes and keep
+ * running.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
@@ -11,7 +14,7 @@ import { pathsOf, runningDaemon } from '../node-settings.ts';
 import { inProject, note, Problem, parseOptions, say } from '../terminal.ts';
 import { leaveHa, stopBackups } from './shutdown-guests.ts';
 
-/** Seconds that the daemon has to end by itself, and that guests have to shut down unless --timeout says otherwise. */
+/** Time for the daemon to exit gracefully, and for guests to shut down unless --timeout is given. */
 const daemonPatience = 30;
 const guestPatience = 120;
 
@@ -51,7 +54,7 @@ async function stop(daemon: ProcessId): Promise<void> {
   if (!(await ended(daemon, 5))) throw new Problem(`process ${daemon.pid} cannot be killed`);
 }
 
-/** Node.js has no pidfd, so the state is read a few times a second. */
+/** Polls until the process exits, because Node.js has no pidfd support. Returns false on timeout. */
 async function ended(id: ProcessId, seconds: number): Promise<boolean> {
   const end = Date.now() + seconds * 1000;
   while (isAlive(id.pid, id.startTime)) {
@@ -61,7 +64,10 @@ async function ended(id: ProcessId, seconds: number): Promise<boolean> {
   return true;
 }
 
-/** Every running guest, in the reverse of their startup order; one that does not follow is stopped hard. */
+/**
+ * Shuts down all running guests in reverse startup order. A guest that does not shut down in time is stopped
+ * forcibly.
+ */
 async function shutDownGuests(
   paths: DataPaths,
   daemon: ProcessId | undefined,

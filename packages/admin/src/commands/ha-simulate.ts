@@ -1,4 +1,7 @@
-/** `./ryokan ha simulate DIR`: plays a scenario on the classes that manage a real cluster, with a simulated clock. */
+/**
+ * Implements `./ryokan ha simulate DIR`, which runs a scenario against the real HA manager classes with a
+ * simulated clock.
+ */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';

@@ -19,6 +19,6 @@ test('guests are shut down before the node, and only with the machine', () => {
   const unit = unitText(template, ['/opt/ryokan/ryokan', 'pvenode', 'stopall']);
   expect(unit).toContain('ExecStop="/opt/ryokan/ryokan" "pvenode" "stopall"\n');
   expect(unit).toMatch(/^After=.*ryokan\.service/m);
-  // A restart of the node must not stop this one.
+  // Restarting the node must not stop the guests unit.
   expect(unit).not.toMatch(/^(Requires|BindsTo|PartOf)=/m);
 });

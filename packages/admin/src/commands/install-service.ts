@@ -1,4 +1,7 @@
-/** `./ryokan install-service`: systemd units that run `./ryokan up` at boot and shut guests down before the machine. */
+/**
+ * Implements `./ryokan install-service`, which installs systemd units that run `./ryokan up` at boot and shut
+ * down guests before the machine goes down.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeFileAtomic } from '@ryokan/server/host/files.ts';
@@ -39,7 +42,7 @@ async function writeUnit(name: string, words: readonly string[]): Promise<void> 
   await writeFileAtomic(join(unitFolder, name), unitText(template, words));
 }
 
-/** Puts the command into the unit, quoted as systemd.syntax(7) wants it. */
+/** Inserts the command into a unit template, quoted according to systemd.syntax(7). */
 export function unitText(template: string, words: readonly string[]): string {
   const quoted = words.map(
     (word) => `"${word.replace(/[\\"]/g, '\\$&').replace(/%/g, '%%').replace(/\$/g, '$$$$')}"`,

@@ -1,4 +1,4 @@
-/** `./ryokan restore-config`: puts a backup of the configuration store in its place. */
+/** Implements `./ryokan restore-config`, which replaces the config store with a backup. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { clusterFiles } from '@ryokan/server/cluster/pki/cluster-certificates.ts';

@@ -1,4 +1,7 @@
-/** `./ryokan restore-node`: makes a node again of the encrypted copy that lies beside its backups. */
+/**
+ * Implements `./ryokan restore-node`, which recreates a node from the encrypted copy that is stored next to
+ * its backups.
+ */
 import { readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
@@ -15,7 +18,7 @@ export async function restoreNode(args: string[]): Promise<number> {
   if (entriesIn(root).length > 0)
     throw new Problem(`${root} is not empty. Choose another folder with --data, or move it away first`);
   note('enter the recovery key:');
-  // Not as an argument: those are in the list of processes.
+  // Read the key from stdin, because arguments are visible in the process list.
   const input = createInterface({ input: process.stdin });
   const { value: key = '' } = await input[Symbol.asyncIterator]().next();
   input.close();

@@ -1,11 +1,14 @@
-/** `./ryokan shutdown-guests`: systemd runs it before it stops the node, since the machine restarts or shuts down. */
+/**
+ * Implements `./ryokan shutdown-guests`. systemd runs it before stopping the node when the machine reboots or
+ * powers off.
+ */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { pathsOf } from '../node-settings.ts';
 import { inProject, note, parseOptions } from '../terminal.ts';
 
-/** Milliseconds that HA gets to move its guests away. */
+/** How long HA may take to move its guests off this node. */
 const haPatience = 15 * 60_000;
 
 type Ending = 'reboot' | 'poweroff';
@@ -21,12 +24,12 @@ export async function shutdownGuests(args: string[]): Promise<number> {
   return 0;
 }
 
-/** A guest can neither move nor shut down while it is backed up. */
+/** Stops running backups, because a guest can neither migrate nor shut down during a backup. */
 export async function stopBackups(paths: DataPaths): Promise<void> {
   await client(paths, ['vzdump', '--stop', '1']).catch((error: unknown) => note(messageOf(error)));
 }
 
-/** Resolves when HA no longer needs this node; a node that cannot say so is not waited for. */
+/** Waits until HA no longer needs this node. Gives up on timeout or if the request fails. */
 export async function leaveHa(paths: DataPaths, ending: Ending): Promise<void> {
   try {
     for (const end = Date.now() + haPatience; Date.now() < end; ) {
@@ -39,7 +42,7 @@ export async function leaveHa(paths: DataPaths, ending: Ending): Promise<void> {
   }
 }
 
-/** What systemd is about to do with the machine. */
+/** Returns whether systemd is about to reboot or power off the machine. */
 async function machineEnding(): Promise<Ending> {
   const jobs = await run('systemctl', ['list-jobs', '--no-legend', '--plain']).catch(() => undefined);
   return /\b(?:reboot|kexec|soft-reboot)\.target\b/.test(jobs?.stdout ?? '') ? 'reboot' : 'poweroff';

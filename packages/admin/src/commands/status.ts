@@ -1,4 +1,4 @@
-/** `./ryokan status` */
+/** Implements `./ryokan status`. */
 import { accessSync, constants } from 'node:fs';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { errorCode } from '@ryokan/server/host/files.ts';
@@ -6,7 +6,7 @@ import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { pathsOf, readReady, runningDaemon, storedSettings } from '../node-settings.ts';
 import { Problem, parseOptions, say } from '../terminal.ts';
 
-/** Exit code for "does not run", as of init scripts. */
+/** Exit code for "not running", following the init script convention. */
 const notRunning = 3;
 
 export const statusOptions = (args: readonly string[]) =>
@@ -51,7 +51,9 @@ export function status(args: string[]): number {
   return daemon ? 0 : notRunning;
 }
 
-/** False when this user may not look into the folder; one that is not there is an empty one. */
+/**
+ * Returns false if this user may not read the QEMU runtime directory. A missing directory counts as empty.
+ */
 function mayCountGuests(paths: DataPaths): boolean {
   try {
     accessSync(paths.qemuRun, constants.R_OK);

@@ -1,6 +1,6 @@
 /**
- * `./ryokan up`: from a bare machine to a running node. Everything that can be refused is refused before anything is
- * changed; what was changed is taken back when a later step fails.
+ * Implements `./ryokan up`, which takes a bare machine to a running node. All preconditions are checked
+ * before anything is changed, and changes are rolled back if a later step fails.
  */
 import { writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -42,7 +42,7 @@ export function upOptions(args: readonly string[]) {
   }).values;
 }
 
-/** Steps to take back, newest first, when a later one fails. */
+/** Rollback steps, which run in reverse order if a later step fails. */
 type Undos = Array<() => Promise<void>>;
 
 export async function up(args: string[]): Promise<number> {
@@ -77,8 +77,9 @@ export async function up(args: string[]): Promise<number> {
 }
 
 /**
- * Makes DATA/run and takes the pid file in it, the lock against a second node on the same data: of two at the same
- * moment one ends here, before it has changed anything that it could take back from under the other.
+ * Creates DATA/run and claims the PID file in it, which locks out a second node on the same data directory.
+ * If two start at once, the loser fails here, before it has registered any rollback step that could harm the
+ * winner.
  */
 async function claim(paths: DataPaths, undos: Undos): Promise<void> {
   const made = [
@@ -120,8 +121,8 @@ async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
 }
 
 /**
- * Starts the daemon, or hands over to the shell script that becomes it (see the script `ryokan`). False when the daemon runs, but is
- * not ready yet.
+ * Starts the daemon, or hands over to the `ryokan` shell script, which then execs it. Returns false if the
+ * daemon is running but not ready yet.
  */
 async function start(paths: DataPaths, detach: boolean): Promise<boolean> {
   await rm(paths.ready, { force: true });

@@ -1,4 +1,4 @@
-/** `./ryokan witness`: a machine that gives a cluster one more vote, and runs no guests. */
+/** Implements `./ryokan witness`. A witness adds a vote to a cluster and runs no guests. */
 import { spawn } from 'node:child_process';
 import { existsSync, openSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -34,7 +34,7 @@ export async function witness(args: string[]): Promise<number> {
   const isMember = existsSync(join(paths.pki, 'cluster'));
   if (!isMember && host === undefined)
     throw new Problem("which cluster? 'pvecm qdevice setup' on one of its nodes prints the whole command", 2);
-  // It has no API, so port 0 is stored.
+  // A witness has no API and stores port 0, which `decideSettings` would reject.
   const stored = storedSettings(paths);
   const settings = decideSettings(
     { node: values.name, listen: values.address },
@@ -81,7 +81,7 @@ async function installService(root: string): Promise<number> {
   return 0;
 }
 
-/** Runs a program of dist/ with `input`; gives its exit code. */
+/** Runs a program from dist/ with `input` on stdin and returns its exit code. */
 function runToEnd(command: readonly string[], input: string): Promise<number> {
   const child = spawn(process.execPath, command, { stdio: ['pipe', 'inherit', 'inherit'] });
   child.stdin.end(input);

@@ -1,4 +1,7 @@
-/** The lab's nodes: how they are wired, started and joined. Facts stand in the data folders and the kernel, none are kept twice. */
+/**
+ * Connects, starts and joins the nodes of the lab. All state is read from the data directories and the kernel
+ * instead of being stored a second time.
+ */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, rmSync } from 'node:fs';
@@ -13,14 +16,14 @@ import { removeControlGroups } from './lab-control-groups.ts';
 import { Machine } from './lab-machine.ts';
 
 export const usualCount = 3;
-/** Nodes that start at the same time: each needs some seconds of a processor. */
+/** Limited because each starting node needs several seconds of CPU time. */
 const startedAtOnce = 3;
 export type NodeState = 'running' | 'cut' | 'off';
 
-/** In a network of its own, so it meets no address of the host. */
+/** The lab has its own network namespace, so these addresses cannot conflict with the host's. */
 export const addressOf = (name: string): string => `10.99.0.${name.replace(/^pve/, '')}`;
 const apiPort = 8006;
-/** The socket of a node's watchdog, see lab-watchdog.ts. */
+/** Returns the path of a node's watchdog socket, see lab-watchdog.ts. */
 export const watchdogOf = (folder: string, name: string): string => join(folder, `${name}.watchdog`);
 
 export class LabNode {
@@ -38,7 +41,7 @@ export class LabNode {
     this.portFile = join(folder, `${name}.port`);
   }
 
-  /** Its address on the host's loopback; null before its first start. */
+  /** URL of the node on the host's loopback interface, or null before its first start. */
   get url(): string | null {
     const port = readTextIfPresent(this.portFile);
     return port === undefined ? null : `https://127.0.0.1:${port.trim()}`;
@@ -56,7 +59,7 @@ export class LabNode {
     return link?.flags.includes('UP') ? 'running' : 'cut';
   }
 
-  /** Machine, network and node; resolves when the node serves. */
+  /** Starts the machine, its network and the daemon. Resolves when the node is ready. */
   async start(): Promise<void> {
     await this.machine.switchOn();
     await this.plugIn();
@@ -75,10 +78,12 @@ export class LabNode {
 
   async cutPower(): Promise<void> {
     await this.machine.cutPower();
-    // The next start is a boot, after which guests start by themselves; the host's own boot stays the same.
+    // Make the next start look like a reboot, so that guests start automatically. The host's boot ID does not
+    // change.
     rmSync(join(dataPaths(this.data).run, 'boot-id'), { force: true });
     removeControlGroups(dataPaths(this.data), this.name);
-    // The kernel takes its time to remove the network of ended processes; the name is needed for the next start.
+    // Delete the link explicitly. The kernel removes a dead network namespace lazily, and the next start
+    // needs the name.
     if (this.network.process) await this.network.ip('link', 'delete', this.name).catch(() => undefined);
   }
 
@@ -86,14 +91,14 @@ export class LabNode {
     await this.network.ip('link', 'set', this.name, state);
   }
 
-  /** Runs the command line client on this node; `input` answers its question for a secret. */
+  /** Runs the CLI on this node. `input` is passed on stdin to answer a prompt for a secret. */
   async cli(args: readonly string[], input?: string): Promise<string> {
     const program = [inProject('dist', 'cli.cjs'), ...args, '--data', this.data];
     const options = { timeout: 120_000, ...(input === undefined ? {} : { input }) };
     return (await run(process.execPath, program, options)).stdout;
   }
 
-  /** Joins the cluster of `member`; `options` of `pvecm add` beside those that name it. */
+  /** Joins the cluster of `member`. `options` are additional arguments for `pvecm add`. */
   async join(member: LabNode, ...options: readonly string[]): Promise<void> {
     const made = await member.cli(['pvecm', 'token', '--output-format', 'json']);
     const { token, hostname, fingerprint } = JSON.parse(made) as Record<string, string>;
@@ -101,13 +106,16 @@ export class LabNode {
     await this.cli([...words, ...options, '--join-token'], `${token}\n`);
   }
 
-  /** A bridge as on every node of a book, so that guests of different nodes reach each other. */
+  /**
+   * Connects the node to the lab's switch through the usual vmbr0 bridge, so that guests on different nodes
+   * can reach each other.
+   */
   private async plugIn(): Promise<void> {
     const { network, machine, name } = this;
     const peer = ['peer', 'name', 'eth0', 'netns', String(machine.process?.pid)];
     await network.ip('link', 'add', name, 'type', 'veth', ...peer);
     await network.ip('link', 'set', name, 'master', 'switch', 'up');
-    // The same after each start, as a real network interface has it: the others remember it for a while.
+    // Use a stable MAC address like a real NIC, because the other nodes cache it.
     const address = `02:00:00:00:00:${name.replace(/^pve/, '').padStart(2, '0')}`;
     await machine.ip('link', 'add', 'vmbr0', 'address', address, 'type', 'bridge');
     await machine.ip('link', 'set', 'eth0', 'master', 'vmbr0', 'up');
@@ -115,7 +123,10 @@ export class LabNode {
     await machine.ip('link', 'set', 'vmbr0', 'up');
   }
 
-  /** From a port of the host's loopback, the same after each start, into the node; see lab-relay.ts. */
+  /**
+   * Forwards a port on the host's loopback interface to the node. The port stays the same across restarts.
+   * See lab-relay.ts.
+   */
   private async openWay(): Promise<void> {
     const server = createServer();
     server.listen(Number(readTextIfPresent(this.portFile) ?? 0), '127.0.0.1');
@@ -154,7 +165,7 @@ export class LabCluster {
   /** The switch between the nodes. */
   private readonly network: Machine;
 
-  /** `count`: of a new lab; one that is there has the nodes that it has. */
+  /** `count` is the number of nodes for a new lab. An existing lab keeps its nodes. */
   constructor(
     readonly folder: string,
     count = usualCount,
@@ -167,7 +178,7 @@ export class LabCluster {
     );
   }
 
-  /** Resolves when all of them serve. */
+  /** Starts all nodes and resolves when they are ready. */
   async start(): Promise<void> {
     await this.startNetwork();
     for (let at = 0; at < this.nodes.length; at += startedAtOnce) {
@@ -177,7 +188,7 @@ export class LabCluster {
     }
   }
 
-  /** It ends with the host, and the nodes' first start after that makes it again. */
+  /** Starts the switch unless it is running. After a host reboot, the first node to start recreates it. */
   async startNetwork(): Promise<void> {
     if (this.network.process) return;
     await this.network.switchOn();
@@ -185,7 +196,9 @@ export class LabCluster {
     await this.network.ip('link', 'set', 'switch', 'up');
   }
 
-  /** As a person would: one node creates the cluster, the others join with a token. */
+  /**
+   * Forms the cluster as an administrator would. The first node creates it, and the others join with a token.
+   */
   async join(): Promise<void> {
     const [first, ...others] = this.nodes;
     if (!first) return;
@@ -194,7 +207,7 @@ export class LabCluster {
     await untilVoting(first);
   }
 
-  /** Of admin@pve; null when somebody has set another one. */
+  /** Initial password of admin@pve, or null if it has been changed. */
   get password(): string | null {
     const file = dataPaths(this.nodes[0]?.data ?? '').initialPassword;
     return readTextIfPresent(file)?.trim() ?? null;
@@ -207,7 +220,10 @@ export class LabCluster {
   }
 }
 
-/** Nodes get their votes one after the other in the background; before the last one the loss of a node could stop the others. */
+/**
+ * Waits until all voters have been promoted, which happens one at a time in the background. Until then,
+ * losing a node could stop the others.
+ */
 async function untilVoting(node: LabNode): Promise<void> {
   const rows = async (path: string) =>
     JSON.parse(await node.cli(['pvesh', 'get', path, '--output-format', 'json'])) as Record<

@@ -1,4 +1,4 @@
-/** Control groups stay when their processes were killed; those of a node that has lost its power are removed here. */
+/** Removes the cgroups of a powered-off lab node, because they remain after their processes are killed. */
 import { readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
@@ -6,10 +6,10 @@ import { controlGroupName } from '@ryokan/server/host/process/cgroup-name.ts';
 
 const mounts = '/sys/fs/cgroup';
 
-/** One that still has processes stays. */
+/** Cgroups that still contain processes are left in place. */
 export function removeControlGroups(paths: DataPaths, node: string): void {
   const name = controlGroupName(paths, node);
-  // On cgroup v1 each controller has a folder, on v2 there is only the one.
+  // cgroup v1 has a hierarchy per controller, while v2 has a single one.
   for (const folder of [mounts, ...foldersIn(mounts)]) removeTree(join(folder, name));
 }
 
@@ -18,7 +18,7 @@ function removeTree(folder: string): void {
   try {
     rmdirSync(folder);
   } catch {
-    // It is in use, or was never made.
+    // The cgroup is still in use or was never created.
   }
 }
 

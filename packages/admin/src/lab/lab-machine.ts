@@ -1,6 +1,7 @@
 /**
- * Machines of the lab: process, network, mount and host name namespaces whose first process holds them. When it is killed, the
- * kernel kills all others in them at the same moment, as a power loss would.
+ * A lab machine is a set of PID, network, mount and UTS namespaces that are kept alive by an init process.
+ * When that process is killed, the kernel kills all others in the machine at once, which simulates a power
+ * loss.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
@@ -18,8 +19,8 @@ import { signalProcess, waitForExit } from '@ryokan/server/host/process/terminat
 import { Problem } from '../terminal.ts';
 
 /**
- * The first process. /sys shows the network devices of the namespace in which it was mounted, so it is mounted again, with the
- * control groups of the host below it. Then it collects ended processes that nobody else waits for.
+ * Script of the init process. It remounts /sys, which shows the network devices of the namespace that mounted
+ * it, and binds the host's cgroups below it. It then reaps orphaned processes.
  */
 const firstProcess = `
 hostname "$1" &&
@@ -34,7 +35,7 @@ while :; do sleep 86400 & wait; done`;
 export class Machine {
   private readonly pidFile: string;
 
-  /** `folder`: of the lab. */
+  /** `folder` is the lab's directory. */
   constructor(
     readonly name: string,
     private readonly folder: string,
@@ -42,7 +43,7 @@ export class Machine {
     this.pidFile = join(folder, `${name}.pid`);
   }
 
-  /** Its first process, as the host numbers it; undefined when it is off. */
+  /** The init process with its PID on the host, or undefined if the machine is off. */
   get process(): ProcessId | undefined {
     return readPidFile(this.pidFile);
   }
@@ -70,7 +71,7 @@ export class Machine {
     claimPidFile(this.pidFile, Number.parseInt(first, 10));
   }
 
-  /** All its processes have ended when this resolves. */
+  /** Kills all processes of the machine and resolves when they have exited. */
   async cutPower(): Promise<void> {
     const first = this.process;
     if (first) {
@@ -83,7 +84,7 @@ export class Machine {
     removePidFile(this.pidFile);
   }
 
-  /** Put before a program and its arguments to run it on this machine. */
+  /** Command prefix that runs a program on this machine. */
   get prefix(): [string, ...string[]] {
     const first = this.process;
     if (!first) throw new Problem(`${this.name} is off`);
@@ -95,7 +96,7 @@ export class Machine {
     return (await run(first, [...rest, program, ...args], { timeout })).stdout;
   }
 
-  /** Runs `ip` with this machine's network and the host's process numbers. */
+  /** Runs `ip` in this machine's network namespace and the host's PID namespace. */
   async ip(...words: string[]): Promise<string> {
     const target = String(this.process?.pid ?? 0);
     return (await run('nsenter', ['--target', target, '--net', 'ip', ...words])).stdout;
@@ -111,8 +112,8 @@ const processSpace = (pid: number, kind: 'pid' | 'pid_for_children'): string | u
 };
 
 /**
- * nsenter(1) stops itself when the program that it has started on a machine is stopped. The kernel keeps a machine whose processes have
- * ended until their parents have taken notice.
+ * Sends SIGCONT to the nsenter(1) processes of a machine. nsenter stops itself when its child is stopped, and
+ * the kernel cannot tear down the PID namespace until every parent has reaped its child.
  */
 function wakeParents(space: string | undefined): void {
   for (const pid of readdirSync('/proc').map(Number)) {

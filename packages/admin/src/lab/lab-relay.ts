@@ -1,6 +1,7 @@
 /**
- * Program: carries connections from the host's loopback into a node of the lab. It runs in the node's network and is given a
- * socket that already listens on the host's: a socket belongs to the network in which it was made. It ends with the node.
+ * Helper program that forwards connections from the host's loopback interface to a lab node. It runs in the
+ * node's network namespace and receives a listening socket from the host. This works because a socket stays
+ * in the namespace that created it. The program exits with the node.
  */
 import { createConnection, type Server, type Socket } from 'node:net';
 

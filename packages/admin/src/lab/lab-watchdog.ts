@@ -1,7 +1,8 @@
 /**
- * Program: the watchdog of one node of the lab, `node lab-watchdog.js FOLDER NODE`. The node's guard speaks to a socket instead of a
- * device (packages/guard/watchdog.c). When it falls silent, the node loses its power, as a real machine is reset; it stays off
- * until `lab start`. This process runs outside of the node, so that nothing that halts the node halts it.
+ * Helper program that simulates the watchdog of a lab node, started as `node lab-watchdog.js FOLDER NODE`.
+ * The node's guard writes to a socket instead of a device (packages/guard/watchdog.c). If the keepalives
+ * stop, the node is powered off to simulate a reset, and it stays off until `lab start`. This process runs
+ * outside the node, so that it keeps running when the node hangs.
  */
 import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
@@ -9,10 +10,10 @@ import { LabNode, watchdogOf } from './lab-cluster.ts';
 import { Machine } from './lab-machine.ts';
 
 const [, , folder = '', name = ''] = process.argv;
-// Not by way of the cluster, which knows only nodes that have started once.
+// Do not use `LabCluster`, which only knows the nodes that have been started before.
 const node = new LabNode(name, folder, new Machine('switch', folder));
 
-/** Milliseconds; 0 while it does not run. */
+/** Timeout in ms, or 0 while the watchdog is disarmed. */
 let timeout = 0;
 let fed = 0;
 let isOver = false;
@@ -24,7 +25,7 @@ async function reset(): Promise<void> {
   process.exit(0);
 }
 
-/** Closing the connection does not stop it, as with a device. */
+/** As with a real watchdog device, closing the connection does not disarm it. */
 function hear(socket: Socket): void {
   let isFirst = true;
   socket.on('error', () => {});

@@ -1,4 +1,7 @@
-/** `./ryokan lab`: a cluster of several nodes on this machine, to try and to test what happens when parts of one fail. */
+/**
+ * Implements `./ryokan lab`, which runs a cluster of several nodes on this machine for trying out and testing
+ * failures.
+ */
 import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
@@ -12,7 +15,7 @@ import { LabCluster, type LabNode, usualCount } from './lab-cluster.ts';
 
 const defaultFolder = '/var/lib/ryokan-lab';
 const mostNodes = 15;
-/** Tells a lab's folder, which `down` deletes, from others. */
+/** Marker file that identifies a lab directory, so that `down` never deletes any other directory. */
 const mark = 'lab';
 
 type Action = (lab: LabCluster, format: string) => Promise<void>;
@@ -81,7 +84,7 @@ async function up(cluster: LabCluster, format: string): Promise<void> {
       inProject('dist', 'scripts'),
     ),
   ]);
-  // Once, before several nodes look for them at the same time.
+  // Create the users up front, so that nodes starting concurrently do not race to create them.
   await ensureSystemUsers();
   await ensureDir(folder, { mode: 0o711 });
   await writeFileAtomic(join(folder, mark), '');

@@ -1,4 +1,4 @@
-/** Importing this file defines every method. */
+/** Importing this file registers all API methods. */
 // biome-ignore-all assist/source/organizeImports: the API reference lists the methods in this order
 export * from './access/access.ts';
 export * from './access/access-openid.ts';

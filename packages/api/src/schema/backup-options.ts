@@ -1,4 +1,4 @@
-/** What a backup is told: the same options for a single run and for a job. */
+/** Backup options, shared by one-off backups and scheduled jobs. */
 import type { TProperties } from '@sinclair/typebox';
 import { PropertyString } from './property-string.ts';
 import { PruneBackups } from './storage-options.ts';
@@ -10,7 +10,7 @@ const flag = (description: string, fallback: boolean) =>
 const count = (description: string, options: Record<string, unknown>) =>
   Optional(Type.Integer({ minimum: 0, description, ...options }));
 
-/** Of a restore over a guest that is there. */
+/** Option for a restore that overwrites an existing guest. */
 export const keepReplaced = Optional(
   Type.Integer({
     minimum: 0,
@@ -20,7 +20,10 @@ export const keepReplaced = Optional(
   }),
 );
 
-/** Where QEMU keeps what a guest overwrites during its backup. */
+/**
+ * Settings of the fleecing image, where QEMU saves the old data of blocks that the guest overwrites during a
+ * backup.
+ */
 export const Fleecing = Type.Object({
   enabled: Optional(
     Type.Boolean({ defaultKey: true, description: 'Has no effect: backups always use a local image.' }),
@@ -42,7 +45,7 @@ export const Performance = Type.Object({
 export const backupModes = ['snapshot', 'suspend', 'stop'] as const;
 export const compressions = ['0', '1', 'gzip', 'lzo', 'zstd'] as const;
 
-/** Which guests; how; where to; who is told. */
+/** Options for guest selection, backup mode, destination and notifications. */
 export const backupOptions = {
   vmid: Optional(Format('pve-vmid-list', { description: 'Comma-separated VMIDs.' })),
   all: flag('Back up all guests of the node.', false),

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { calendarEventProblem, nextEvent, parseCalendarEvent } from './calendar-event.ts';
 
-/** Local time of the zone that the test sets. */
+/** Parses a timestamp. Without an offset, it uses the time zone that the test sets. */
 const at = (text: string): number => new Date(text).getTime();
 
 function following(event: string, after: string, count = 3): string[] {

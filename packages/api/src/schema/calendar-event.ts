@@ -1,30 +1,32 @@
 /**
- * Calendar events: when a job runs, in the subset of systemd.time(7) that the public API takes.
+ * Parses and evaluates calendar events, which define job schedules. The public API accepts this subset of
+ * systemd.time(7):
  *
- *     [WEEKDAYS] [[YEARS-]MONTHS-DAYS] [HOURS:MINUTES[:SECONDS] | MINUTES] [UTC]
+ * [WEEKDAYS] [[YEARS-]MONTHS-DAYS] [HOURS:MINUTES[:SECONDS] | MINUTES] [UTC]
  *
- * `mon..fri 22:00`, `sat *-1..7 15:00`, `8..17:0/15`, `0/5` (minutes), `daily`, `4:30:15 UTC`. Each part is `*`, numbers,
- * ranges `1..5` and steps `0/15`, separated by commas. Without UTC times are those of the machine's time zone.
+ * Examples: `mon..fri 22:00`, `sat *-1..7 15:00`, `8..17:0/15`, `0/5` (minutes), `daily`, `4:30:15 UTC`. Each
+ * part is a comma-separated list of `*`, numbers, ranges (`1..5`) and steps (`0/15`). Times are local unless
+ * `UTC` is given.
  */
 import { defineFormat } from './formats.ts';
 
 export interface CalendarEvent {
-  /** 0 Sunday .. 6 Saturday, as in Date. */
+  /** Days of the week, numbered as in `Date`: 0 is Sunday and 6 is Saturday. */
   readonly weekdays: ReadonlySet<number>;
-  /** Undefined: every year. */
+  /** Undefined means every year. */
   readonly years: ReadonlySet<number> | undefined;
   readonly months: ReadonlySet<number>;
   readonly days: ReadonlySet<number>;
   readonly hours: readonly number[];
   readonly minutes: readonly number[];
   readonly seconds: readonly number[];
-  /** Date and time are those of UTC. */
+  /** Whether the date and time are in UTC instead of local time. */
   readonly utc: boolean;
 }
 
 const names = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'];
 
-/** Short forms, as systemd has them. */
+/** Shorthands defined by systemd. */
 const shortForms: Readonly<Record<string, string>> = {
   minutely: '*:*',
   hourly: '*:00',
@@ -38,7 +40,7 @@ const shortForms: Readonly<Record<string, string>> = {
   annually: '1-1 0:00',
 };
 
-/** Reads an event. Throws Error with a text that says what is wrong. */
+/** Parses a calendar event. Throws an `Error` that describes the problem if the syntax is invalid. */
 export function parseCalendarEvent(text: string): CalendarEvent {
   const plain = text.trim().toLowerCase();
   const utc = /\sutc$/.test(plain);
@@ -50,11 +52,11 @@ export function parseCalendarEvent(text: string): CalendarEvent {
   const date = isDate(parts[0]) ? parts.shift() : undefined;
   const time = parts.shift();
   if (parts.length > 0) throw new Error(`'${parts.join(' ')}' follows after the time`);
-  // A day alone means its beginning; a time alone every day.
+  // The time defaults to midnight, and the date defaults to every day.
   return { weekdays: weekdays ?? numbers('*', 0, 6), ...dateOf(date), ...timeOf(time ?? '0:00'), utc };
 }
 
-/** Undefined when `text` is an event, else what is wrong with it. */
+/** Returns an error message if `text` is not a valid calendar event, otherwise undefined. */
 export function calendarEventProblem(text: string): string | undefined {
   try {
     parseCalendarEvent(text);
@@ -72,7 +74,7 @@ function weekdaysOf(text: string): ReadonlySet<number> {
     const [first = '', last = first, ...more] = part.split('..');
     const [from, to] = [weekday(first), weekday(last)];
     if (more.length > 0) throw new Error(`'${part}' is no range of days`);
-    // From Saturday to Monday goes over the end of the week.
+    // A range such as `sat..mon` wraps around the end of the week.
     for (let day = from; ; day = (day + 1) % 7) {
       days.add(day);
       if (day === to) break;
@@ -103,7 +105,7 @@ function dateOf(text: string | undefined): Pick<CalendarEvent, 'years' | 'months
   };
 }
 
-/** `8..17:0/15`; without a colon minutes of every hour. */
+/** Parses a time such as `8..17:0/15`. A value without a colon specifies the minutes of every hour. */
 function timeOf(text: string): Pick<CalendarEvent, 'hours' | 'minutes' | 'seconds'> {
   const parts = text.split(':');
   if (parts.length > 3) throw new Error(`'${text}' is no time`);
@@ -117,7 +119,10 @@ function timeOf(text: string): Pick<CalendarEvent, 'hours' | 'minutes' | 'second
 
 const sorted = (set: ReadonlySet<number>): number[] => [...set].sort((a, b) => a - b);
 
-/** `*`, `5`, `1..5`, `0/15`, `1..30/5` and lists of them. */
+/**
+ * Expands a comma-separated list of terms such as `*`, `5`, `1..5`, `0/15` and `1..30/5` into a set of
+ * numbers.
+ */
 function numbers(text: string, min: number, max: number): ReadonlySet<number> {
   const found = new Set<number>();
   for (const part of text.split(',')) {
@@ -133,18 +138,22 @@ function numbers(text: string, min: number, max: number): ReadonlySet<number> {
   return found;
 }
 
-/** Days that are looked at: leap days fall on the same weekday every 28 years, or 40 across a century. */
+/**
+ * Maximum number of days to search ahead. February 29 falls on the same weekday every 28 years, or after 40
+ * years across a century boundary.
+ */
 const furthestDays = 41 * 366;
 
 /**
- * The first moment after `after` (milliseconds since the epoch); undefined when there is none. A time that a change to
- * summer time leaves out does not happen that day; one that comes twice happens once.
+ * Returns the first occurrence later than `after`, or undefined if there is none. Both are in ms since the
+ * epoch. A time that a daylight saving change skips does not occur on that day, and a time that it repeats
+ * occurs only once.
  */
 export function nextEvent(event: CalendarEvent, after: number): number | undefined {
   const clock = event.utc ? utcClock : localClock;
   const [year, month, date] = clock.dateOf(after);
   for (let offset = 0; offset < furthestDays; offset++) {
-    // Noon exists on every day, whatever the clocks do at night.
+    // Use noon, which exists on every day because daylight saving changes happen at night.
     const day = clock.moment(year, month, date + offset, 12, 0, 0);
     if (!fits(event, clock, day)) continue;
     const found = firstOn(event, clock, day, after);
@@ -155,7 +164,9 @@ export function nextEvent(event: CalendarEvent, after: number): number | undefin
 
 type DateParts = [year: number, month: number, date: number, weekday: number];
 
-/** Dates and times as people in one time zone read them. Months count from 0, moments are milliseconds. */
+/**
+ * Converts between timestamps in ms and the wall-clock date and time of one time zone. Months are zero-based.
+ */
 interface Clock {
   readonly dateOf: (moment: number) => DateParts;
   readonly moment: (...parts: [number, number, number, number, number, number]) => number;

@@ -1,4 +1,4 @@
-/** Options of the whole datacenter that consist of several values. */
+/** Schemas of the datacenter options that consist of several values. */
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, Type } from './types.ts';
 
@@ -23,7 +23,7 @@ export const tagAccessFields = Type.Object({
   ),
 });
 
-/** Options that concern guests. */
+/** Datacenter options that apply to guests. */
 export const guestOptionFields = {
   bwlimit: Optional(
     PropertyString(
@@ -105,7 +105,10 @@ export const webauthnFields = Type.Object({
   ),
 });
 
-/** Ours: Proxmox VE has its own catalogue built in. */
+/**
+ * Location of the container template catalog. This is a Ryokan extension, because Proxmox VE has a built-in
+ * catalog.
+ */
 export const templateCatalogueFields = Type.Object({
   url: Type.String({
     defaultKey: true,
@@ -129,7 +132,7 @@ const channel = Enum(['secure', 'insecure'], {
   defaultKey: true,
   description: 'secure: encrypted; insecure: unencrypted, for private networks only.',
 });
-/** Ours. */
+/** Ryokan extension. */
 const maxAge = Optional(
   Type.Integer({
     minimum: 0,
@@ -143,7 +146,10 @@ const notice = Optional(Enum(['always', 'never'], { description: 'When to send a
 const percent = (preset: number) => Optional(Type.Number({ minimum: 0, maximum: 100, default: preset }));
 const rebalances = { requires: 'ha-auto-rebalance' };
 
-/** Options of several nodes, of people and of what they see. Those of parts that are not there yet are kept for these. */
+/**
+ * Datacenter options for clustering, login and the UI. Options of features that are not implemented yet are
+ * stored for later use.
+ */
 export const clusterOptionFields = {
   'consent-text': Optional(
     Type.String({ maxLength: 65536, description: 'Consent text shown before the login.' }),

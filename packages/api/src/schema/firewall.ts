@@ -1,4 +1,4 @@
-/** What the firewall's operations have in common at each level: datacenter, node, guest. */
+/** Schemas shared by the firewall methods at the datacenter, node and guest levels. */
 import { msg } from '../text.ts';
 import { defineFormat, isCidr, isIpv4, isIpv6, notValid } from './formats.ts';
 import { Bit, Digest, Enum, Format, Texts, Type } from './types.ts';
@@ -60,7 +60,7 @@ const action = Type.String({
   description: 'ACCEPT, DROP, REJECT, or the name of a security group.',
 });
 
-/** Fields of a rule that may be left out. */
+/** Optional fields of a rule. */
 const ruleOptions = {
   enable: Optional(Type.Integer({ minimum: 0, description: '0: the rule is disabled.' })),
   macro: Optional(
@@ -130,7 +130,7 @@ const ruleRow = {
   errorTexts: Texts(),
 };
 export const listedRule = Type.Object({ ...ruleRow, pos: Type.Integer() });
-/** Asked for alone, a rule has its position as text: clients with strict types expect that. */
+/** Response for a single rule. Here `pos` is a string, because strictly typed clients expect that. */
 export const singleRule = Type.Object({ ...ruleRow, pos: Type.String() });
 
 export const alias = { cidr: Format('IPorCIDR', { description: 'Address or network.' }), comment };
@@ -170,7 +170,7 @@ export const referenceRow = Type.Object({
 
 export const policy = (description: string) => Optional(Enum(['ACCEPT', 'REJECT', 'DROP'], { description }));
 
-/** Options of a guest; booleans. */
+/** Descriptions of the boolean firewall options of a guest. */
 export const guestSwitches = {
   enable: 'Filter the network devices that have firewall=1. Default: off.',
   dhcp: 'Allow DHCP. Default: on.',
@@ -189,7 +189,7 @@ export const logQuery = {
 };
 export const logLines = Type.Array(Type.Object({ n: Type.Integer(), t: Type.String() }));
 
-/** Options of a node; booleans. */
+/** Descriptions of the boolean firewall options of a node. */
 export const nodeSwitches = {
   enable:
     'Filter the traffic of the node itself, if the firewall is enabled for the datacenter. Default: on.',
@@ -205,7 +205,7 @@ export const nodeSwitches = {
 
 const conntrackHelpers = ['amanda', 'ftp', 'irc', 'netbios-ns', 'pptp', 'sane', 'sip', 'snmp', 'tftp'];
 
-/** Options of a node that are numbers or texts. */
+/** Numeric and string firewall options of a node. */
 export const nodeTexts = {
   log_level_in: logLevel('Log level for packets that the default inbound policy drops or rejects.'),
   log_level_out: logLevel('Log level for packets that the default outbound policy drops or rejects.'),

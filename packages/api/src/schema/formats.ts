@@ -1,16 +1,17 @@
 /**
- * Named scalar formats of the public API. A check returns undefined, or the error text without the `invalid format - `
- * in front. `-list` after a name accepts several values, `-opt` an empty one.
+ * Named scalar formats of the public API. A validator returns undefined for a valid value, or else the error
+ * message without the `invalid format - ` prefix. The suffix `-list` on a format name allows several values,
+ * and `-opt` allows an empty value.
  */
 
 import { type AnyText, msg, type Text } from '../text.ts';
 
 type Check = (text: string) => AnyText | undefined;
 
-/** The error of a value that is not a `what`. */
+/** Returns the error message for a value that is not a valid `what`. */
 export const notValid = (what: Text): Text => msg('format.invalid')`value does not look like a valid ${what}`;
 
-/** A check by pattern; `what` completes "value does not look like a valid …". */
+/** Creates a validator from a pattern. `what` completes the message "value does not look like a valid …". */
 const like = (what: Text, pattern: RegExp): Check => {
   return (text) => (pattern.test(text) ? undefined : notValid(what));
 };
@@ -20,7 +21,10 @@ const dnsName = new RegExp(`^${dnsLabel}(?:\\.${dnsLabel})*$`);
 const octet = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
 const ipv4 = new RegExp(`^${octet}(?:\\.${octet}){3}$`);
 
-/** RFC 4291 text form, without zone; `::` once, groups of up to four hex digits, IPv4 tail allowed. */
+/**
+ * Checks for an IPv6 address in RFC 4291 text form, without a zone. Allows groups of up to four hex digits,
+ * at most one `::`, and a trailing IPv4 address.
+ */
 export function isIpv6(text: string): boolean {
   const halves = text.split('::');
   if (halves.length > 2) return false;
@@ -102,7 +106,8 @@ const formats = new Map<string, Check>([
       /^UPID:[^:\s]+:[0-9A-F]{8}:[0-9A-F]{8,9}:[0-9A-F]{8}:[^:\s]+:[^:\s]*:[^:\s]+:$/,
     ),
   ],
-  // Without what user.cfg and the notation of groups (`@admins`) and tokens (`root@pam!ci`) need for themselves.
+  // Excludes characters that are reserved in user.cfg and in the notation for groups (`@admins`) and tokens
+  // (`root@pam!ci`).
   [
     'pve-userid',
     like(msg('format.userName')`user name`, /^[^\s:/,;!@][^\s:/,;!]*@[A-Za-z][A-Za-z0-9.\-_]+$/),
@@ -195,18 +200,21 @@ const formats = new Map<string, Check>([
   ['urlencoded', like(msg('format.urlEncodedString')`URL-encoded string`, /^[-%a-zA-Z0-9_.!~*'()]*$/)],
 ]);
 
-/** Adds a format; each name once. */
+/** Registers a format. Throws if the name is already registered. */
 export function defineFormat(name: string, check: Check): void {
   if (formats.has(name)) throw new Error(`format '${name}' is defined twice`);
   formats.set(name, check);
 }
 
-/** Splits the text of a `-list` value: by comma, semicolon, blanks or NUL. */
+/** Splits a `-list` value on commas, semicolons, whitespace and NUL. */
 export function splitList(text: string): string[] {
   return text.split(/[,;\s\0]+/).filter((part) => part !== '');
 }
 
-/** Undefined when `text` has the format, else what is wrong. Unknown formats accept everything. */
+/**
+ * Returns an error message if `text` does not match the format, otherwise undefined. Unknown formats accept
+ * any value.
+ */
 export function checkFormat(name: string, text: string): AnyText | undefined {
   const check = formats.get(name);
   if (check) return check(text);

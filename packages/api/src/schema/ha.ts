@@ -1,4 +1,4 @@
-/** Formats of high availability in parameters: IDs of resources, nodes with priorities. */
+/** Parameter formats for high availability: resource IDs and nodes with priorities. */
 import { msg } from '../text.ts';
 import { defineFormat, notValid } from './formats.ts';
 

@@ -1,6 +1,7 @@
 /**
- * The configuration of a container: every key that `lxc/<vmid>.conf` can hold, and what may come with it when a
- * container is created or changed. Raw lines `lxc.<key>: <value>` of a document stand under the key `lxc`, a line each.
+ * Schema of the container config. It covers every key of `lxc/<vmid>.conf`, plus the extra parameters of
+ * create and update requests. Raw `lxc.<key>: <value>` lines are stored under the key `lxc`, separated by
+ * newlines.
  */
 import './lxc-formats.ts';
 import { keepReplaced } from './backup-options.ts';
@@ -118,7 +119,7 @@ const generalFields = {
   tags: Optional(Format('pve-tag-list', { description: 'Tags for filtering and grouping guests.' })),
   ostype: Optional(
     Enum(
-      // biome-ignore format: a list of words
+      // biome-ignore format: keep the word list compact
       ['debian', 'devuan', 'ubuntu', 'centos', 'fedora', 'opensuse', 'archlinux', 'alpine', 'gentoo', 'nixos', 'unmanaged'],
       {
         description:
@@ -204,7 +205,7 @@ export const lxcMountPoints = 256;
 export const lxcNets = 32;
 export const lxcDevices = 256;
 
-/** Every key of the configuration that a call can set, each optional. */
+/** Config keys that can be set through the API. All are optional. */
 export const lxcConfigFields = {
   ...generalFields,
   ...consoleFields,
@@ -223,7 +224,7 @@ export const lxcConfigFields = {
   ...family('unused', 256, PropertyString(unusedFields, { description: 'Unused volume.' })),
 };
 
-/** What else a call may bring that creates a container. */
+/** Additional parameters for creating a container. */
 export const lxcCreateFields = {
   ostemplate: Type.String({ maxLength: 255, description: 'Template: local:vztmpl/debian-12.tar.zst.' }),
   storage: Optional(StorageId('Storage for the root file system if rootfs does not specify one.')),
@@ -240,14 +241,14 @@ export const lxcCreateFields = {
   'ha-managed': flag('Add the guest as an HA resource.', { default: false }),
 };
 
-/** What else a call may bring that changes a configuration. */
+/** Additional parameters for updating a container config. */
 export const lxcUpdateFields = {
   delete: Optional(Format('pve-configid-list', { description: 'Keys to remove.' })),
   revert: Optional(Format('pve-configid-list', { description: 'Keys whose pending change is reverted.' })),
   digest: text('Reject the change if the configuration has a different digest (SHA-1).', { maxLength: 40 }),
 };
 
-/** Keys that stand in configuration files but are never set by a call. */
+/** All keys of a config file, including internal keys that cannot be set through the API. */
 export const lxcStoredFields = {
   ...lxcConfigFields,
   lxc: text('Raw lines of LXC, `lxc.<key>: <value>` each.'),
@@ -258,7 +259,7 @@ export const lxcStoredFields = {
   ),
 };
 
-/** A configuration with typed values; property strings are still text. */
+/** Container config with typed values. Property strings remain unparsed. */
 export type LxcConfig = Static<TObject<typeof lxcStoredFields>>;
 export type LxcConfigKey = keyof LxcConfig;
 
@@ -266,7 +267,7 @@ const numbered = <N extends string>(name: N, count: number) =>
   Array.from({ length: count }, (_, i) => `${name}${i}` as LxcConfigKey & `${N}${number}`);
 
 export const lxcMountKeys = numbered('mp', lxcMountPoints);
-/** All keys that hold a volume of the container while it is in use, the root file system first. */
+/** Config keys of attached volumes, starting with the root file system. */
 export const lxcVolumeKeys = ['rootfs', ...lxcMountKeys] as const;
 export const lxcUnusedKeys = numbered('unused', 256);
 export const lxcNetKeys = numbered('net', lxcNets);

@@ -1,10 +1,10 @@
-/** Formats that only container configurations use. Importing this file makes them known. */
+/** Formats that are specific to container configs. Importing this module registers them. */
 import { msg } from '../text.ts';
 import { checkFormat, defineFormat, isIpv4, isIpv6, notValid, splitList } from './formats.ts';
 import './qemu-formats.ts';
 
 defineFormat('pve-lxc-mp-string', (text) => {
-  // `..` could lead a mount out of its container, or a bind mount out of a folder that was allowed.
+  // With `..`, a mount could escape the container, or a bind mount could escape an allowed directory.
   if (/(^|\/)\.\.(\/|$)/.test(text)) return msg('format.parentInPath')`'..' is not allowed in a path`;
   return /[\s\\]/.test(text) && !text.startsWith('/')
     ? msg('format.blankInVolume')`only an absolute path may contain spaces`

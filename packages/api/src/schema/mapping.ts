@@ -1,4 +1,7 @@
-/** Names that a cluster gives to devices and directories of its nodes: one entry a node, as property strings. */
+/**
+ * Schemas of resource mappings, which give cluster-wide names to node devices and directories. A mapping has
+ * one property string per node.
+ */
 import { PropertyString } from './property-string.ts';
 import { Format, type Static, Type } from './types.ts';
 

@@ -1,4 +1,4 @@
-/** What network interfaces of a node can be, in parameters, results and /etc/network/interfaces alike. */
+/** Types of node network interfaces. Used in API parameters, API results and /etc/network/interfaces. */
 
 export const interfaceTypes = [
   'bridge',
@@ -15,6 +15,6 @@ export const interfaceTypes = [
 ] as const;
 export type InterfaceType = (typeof interfaceTypes)[number];
 
-/** Ways in which an interface gets its addresses. */
+/** Address configuration methods of an interface. */
 export const addressMethods = ['loopback', 'dhcp', 'manual', 'static', 'auto'] as const;
 export type AddressMethod = (typeof addressMethods)[number];

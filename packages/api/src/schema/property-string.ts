@@ -1,9 +1,12 @@
 /**
- * Property strings: several named values in one text, `virtio,bridge=vmbr0,firewall=1`.
+ * Parses and formats property strings, which hold several named values in one string, such as
+ * `virtio,bridge=vmbr0,firewall=1`.
  *
- * A field's schema may carry three keywords of its own: `defaultKey: true` (its value may stand without `key=`),
- * `alias: 'other'` (another name of that field) and `keyAlias: 'model'` with `alias` (`virtio=AA:…` sets the field
- * named by keyAlias to the key and the field named by alias to the value).
+ * A field schema supports three custom keywords:
+ * - `defaultKey: true` allows the value to appear without `key=`.
+ * - `alias: 'other'` makes the field an alternative name for the field `other`.
+ * - `keyAlias: 'model'`, combined with `alias`, also stores the key itself. For example, `virtio=AA:…` sets
+ *   the `keyAlias` field to `virtio` and the `alias` field to `AA:…`.
  */
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
 import { Type } from '@sinclair/typebox';
@@ -17,12 +20,12 @@ export const unknownProperty = msg(
 
 type Fields = Readonly<Record<string, TSchema>>;
 
-/** A string schema whose text is a property string of `fields`. */
+/** Creates the schema of a property string with the given fields. */
 export function PropertyString<T extends TObject>(fields: T, options: Record<string, unknown> = {}) {
   return Type.Unsafe<string>({ type: 'string', propertyString: fields, ...options });
 }
 
-/** The object schema of a property string schema; undefined for any other schema. */
+/** Returns the field schema of a property string, or undefined for any other schema. */
 export function propertyStringFields(schema: TSchema): TObject | undefined {
   return schema.propertyString as TObject | undefined;
 }
@@ -31,7 +34,10 @@ export type PropertyStringResult<T extends TObject> =
   | { readonly value: Static<T>; readonly errors?: undefined }
   | { readonly value?: undefined; readonly errors: Readonly<Record<string, AnyText>> };
 
-/** Parses and checks `text`; never throws. Error keys are field names, '' for the text as a whole. */
+/**
+ * Parses and validates `text` without throwing. Errors are keyed by field name, or by '' if they apply to the
+ * whole string.
+ */
 export function readPropertyString<T extends TObject>(fields: T, text: string): PropertyStringResult<T> {
   const properties = fields.properties as Fields;
   const errors: Record<string, AnyText> = {};
@@ -84,14 +90,17 @@ function assign(
   } else set((schema.alias as string | undefined) ?? key, text);
 }
 
-/** Like readPropertyString, but throws an Error with all problems in one text. */
+/** Like `readPropertyString`, but throws an `Error` whose message lists all problems. */
 export function parsePropertyString<T extends TObject>(fields: T, text: string): Static<T> {
   const result = readPropertyString(fields, text);
   if (result.errors) throw new Error(String(describeErrors(result.errors)));
   return result.value;
 }
 
-/** `format error` and one line per field: the wording that follows `invalid format - `. */
+/**
+ * Formats field errors as `format error` followed by one line per field. The result is meant to follow the
+ * prefix `invalid format - `.
+ */
 export function describeErrors(errors: Readonly<Record<string, AnyText>>): Text {
   const lines = Object.entries(errors).map(([key, text]) =>
     key ? msg('parameter.field')`${key}: ${text}` : text,
@@ -100,7 +109,10 @@ export function describeErrors(errors: Readonly<Record<string, AnyText>>): Text 
   return msg('parameter.formatError')`format error\n${list}\n`;
 }
 
-/** Writes `value` as text: the default key first and bare, then the other keys sorted; undefined values are left out. */
+/**
+ * Serializes `value` as a property string. The default key comes first, without `key=`, followed by the other
+ * keys in sorted order. Undefined values are omitted.
+ */
 export function formatPropertyString<T extends TObject>(fields: T, value: Static<T>): string {
   const properties = fields.properties as Fields;
   const entries = Object.entries(value as Record<string, unknown>).filter(([, one]) => one !== undefined);

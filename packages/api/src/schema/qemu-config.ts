@@ -1,6 +1,6 @@
 /**
- * The configuration of a QEMU guest: every key that `qemu-server/<vmid>.conf` can hold, and what may come with it when a
- * guest is created or changed. The server validates by it, the Web UI builds its forms from it.
+ * Schema of the VM config. It covers every key of `qemu-server/<vmid>.conf`, plus the extra parameters of
+ * create and update requests. The server uses it for validation, and the Web UI builds its forms from it.
  */
 import { keepReplaced } from './backup-options.ts';
 import './qemu-formats.ts';
@@ -38,7 +38,7 @@ const text = (description: string, rest: Record<string, unknown> = {}) =>
 const number = (description: string, rest: Record<string, unknown> = {}) =>
   Optional(Type.Integer({ description, ...rest }));
 
-/** What the guest is called and how the node treats it. */
+/** Name, metadata and lifecycle options of the VM. */
 const generalFields = {
   name: Optional(Format('dns-name', { description: 'Name of the guest.' })),
   description: text('Notes, in Markdown.', { maxLength: 8192, confidential: true }),
@@ -183,7 +183,7 @@ const systemFields = {
   args: text('Additional arguments for QEMU (root@pam only).', { confidential: true }),
 };
 
-// biome-ignore format: a list of words
+// biome-ignore format: keep the word list compact
 export const keyboards = [
   'de', 'de-ch', 'da', 'en-gb', 'en-us', 'es', 'fi', 'fr', 'fr-be', 'fr-ca', 'fr-ch', 'hu', 'is', 'it', 'ja', 'lt',
   'mk', 'nl', 'no', 'pl', 'pt', 'pt-br', 'sv', 'sl', 'tr',
@@ -250,7 +250,7 @@ const cloudInitFields = {
   ...family('ipconfig', 32, QemuIpconfig),
 };
 
-/** Every key of the configuration, each optional. */
+/** Config keys that can be set through the API. All are optional. */
 export const qemuConfigFields = {
   ...generalFields,
   ...processorFields,
@@ -262,7 +262,7 @@ export const qemuConfigFields = {
   ...cloudInitFields,
 };
 
-/** What else a call may bring that creates a guest. */
+/** Additional parameters for creating a VM. */
 export const qemuCreateFields = {
   archive: text('Restore this backup (a volume or a path); - reads it from standard input.', {
     maxLength: 255,
@@ -281,7 +281,7 @@ export const qemuCreateFields = {
   ),
 };
 
-/** What else a call may bring that changes a configuration. */
+/** Additional parameters for updating a VM config. */
 export const qemuUpdateFields = {
   delete: Optional(Format('pve-configid-list', { description: 'Keys to remove.' })),
   revert: Optional(Format('pve-configid-list', { description: 'Keys whose pending change is reverted.' })),
@@ -291,7 +291,7 @@ export const qemuUpdateFields = {
   'import-working-storage': qemuCreateFields['import-working-storage'],
 };
 
-/** Keys that stand in configuration files but are never set by a call: the node writes them. */
+/** Config keys that only the node writes. They cannot be set through the API. */
 export const qemuInternalFields = {
   'hardware-version': Optional(
     Type.Integer({
@@ -325,21 +325,21 @@ export const qemuInternalFields = {
 
 export const qemuStoredFields = { ...qemuConfigFields, ...qemuInternalFields };
 
-/** A configuration with typed values; property strings are still text. */
+/** VM config with typed values. Property strings remain unparsed. */
 export type QemuConfig = Static<TObject<typeof qemuStoredFields>>;
 export type QemuConfigKey = keyof QemuConfig;
 
 const numbered = <N extends string>(name: N, count: number) =>
   Array.from({ length: count }, (_, i) => `${name}${i}` as QemuConfigKey & `${N}${number}`);
 
-/** Keys that hold a volume which the guest sees as a drive, in the order of their buses. */
+/** Config keys of the drives that the guest sees, ordered by bus. */
 export const qemuDriveKeys = [
   ...numbered('ide', 4),
   ...numbered('sata', 6),
   ...numbered('scsi', 31),
   ...numbered('virtio', 16),
 ];
-/** All keys that hold a volume of the guest while it is in use. */
+/** Config keys of all attached volumes, including the EFI disk and the TPM state. */
 export const qemuVolumeKeys = [...qemuDriveKeys, 'efidisk0', 'tpmstate0'] as const;
 export const qemuUnusedKeys = numbered('unused', 256);
 export const qemuNetKeys = numbered('net', 32);
@@ -354,7 +354,7 @@ export const qemuIpconfigKeys = numbered('ipconfig', 32);
 export type QemuDriveKey = (typeof qemuDriveKeys)[number];
 export type QemuDriveBus = 'ide' | 'sata' | 'scsi' | 'virtio';
 
-/** Bus and number of a drive key; undefined for other keys. */
+/** Returns the bus and index of a drive key, or undefined for any other key. */
 export function driveAddress(
   key: string,
 ): { readonly bus: QemuDriveBus; readonly index: number } | undefined {

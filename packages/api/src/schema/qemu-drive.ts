@@ -1,6 +1,6 @@
 /**
- * Property strings of disks: `local:100/vm-100-disk-0.qcow2,discard=on,size=32G`. Every bus has its own set of options;
- * the static type QemuDrive is the union of all, which is what code that works on any disk wants.
+ * Property strings of VM disks, such as `local:100/vm-100-disk-0.qcow2,discard=on,size=32G`. Each bus has its
+ * own set of options. The `QemuDrive` type combines all of them, for code that handles disks on any bus.
  */
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, type Static, Type } from './types.ts';
@@ -8,7 +8,7 @@ import { Enum, Format, type Static, Type } from './types.ts';
 const Optional = Type.Optional;
 const flag = (description: string, rest: Record<string, unknown> = {}) =>
   Optional(Type.Boolean({ description, ...rest }));
-/** Another name of a field. */
+/** Declares an alias for `field`. */
 const alias = (field: string) => Optional(Type.Unsafe<never>({ type: 'string', alias: field }));
 
 const file = Format('pve-volume-id-or-qm-path', {
@@ -21,7 +21,7 @@ const importFrom = Optional(
   Format('pve-volume-id-or-absolute-path', { description: 'Fill the new volume with a copy of this image.' }),
 );
 
-/** One limit with its burst: `iops_rd`, `iops_rd_max`, `iops_rd_max_length`. */
+/** Returns the schemas of an I/O limit and its burst limit, such as `iops_rd` and `iops_rd_max`. */
 const rate = (what: string, kind: 'iops' | 'mbps') => {
   const unit = kind === 'iops' ? 'Operations a second' : 'MB/s';
   const amount = (text: string) => {
@@ -100,7 +100,7 @@ const commonFields = {
   ...throttleFields,
 };
 
-/** Of volumes that are no disks of the guest. */
+/** Image format of auxiliary volumes such as the EFI disk, which do not support `luks`. */
 const plainFormat = Optional(
   Enum(['raw', 'qcow', 'qed', 'qcow2', 'vmdk', 'cloop'], {
     description: 'Image format. Default: format of the volume.',
@@ -113,7 +113,7 @@ const wwn = Optional(
 );
 const iothread = flag('Use a separate I/O thread for this disk.');
 const readOnly = flag('Read-only.');
-/** Vendor and product texts of SCSI INQUIRY: 8 and 16 characters. */
+/** Returns the schema of a SCSI INQUIRY string: the vendor (8 characters) or the product (16 characters). */
 const inquiry = (length: number, what: string) =>
   Optional(
     Type.String({
@@ -178,12 +178,12 @@ export const unusedFields = Type.Object({
     description: 'Unused volume of this guest.',
   }),
   volume: alias('file'),
-  // For new volumes only, which `qm disk import` makes; never stored.
+  // Only used when `qm disk import` creates a volume. Never stored in the config.
   'import-from': importFrom,
   format: commonFields.format,
 });
 
-/** Any disk option of any bus; those that a bus does not know are never set. */
+/** Disk options of all buses. Options that the disk's bus does not support are never set. */
 export type QemuDrive = Static<typeof scsiDriveFields> & { readonly model?: string };
 export type QemuEfidisk = Static<typeof efidiskFields>;
 export type QemuTpmstate = Static<typeof tpmstateFields>;

@@ -1,4 +1,4 @@
-/** Formats that only QEMU guest configurations use. Importing this file makes them known. */
+/** Formats that are specific to VM configs. Importing this module registers them. */
 import { msg, type Text } from '../text.ts';
 import { checkFormat, defineFormat, notValid, splitList } from './formats.ts';
 

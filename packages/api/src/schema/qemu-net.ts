@@ -1,4 +1,4 @@
-/** The property string of a network device: `virtio=BC:24:11:12:34:56,bridge=vmbr0,firewall=1`. */
+/** Property string of a VM network device, such as `virtio=BC:24:11:12:34:56,bridge=vmbr0,firewall=1`. */
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, type Static, Type } from './types.ts';
 

@@ -1,4 +1,7 @@
-/** Property strings of QEMU guests besides disks and network devices: processor, machine, display, agent, … */
+/**
+ * Property strings for VM options other than disks and network devices, such as CPU, machine type, display
+ * and guest agent.
+ */
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, type Static, Type } from './types.ts';
 
@@ -6,7 +9,7 @@ const Optional = Type.Optional;
 const flag = (description: string, rest: Record<string, unknown> = {}) =>
   Optional(Type.Boolean({ description, ...rest }));
 const hex16 = (description: string) => Optional(Type.String({ pattern: '0x[0-9a-fA-F]{4}', description }));
-/** `0;2-3`: numbers and ranges. */
+/** Pattern for a list of numbers and ranges, such as `0;2-3`. */
 const ranges = '\\d+(?:-\\d+)?(?:;\\d+(?:-\\d+)?)*';
 
 export const agentFields = Type.Object({

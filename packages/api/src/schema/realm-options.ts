@@ -1,6 +1,6 @@
 /**
- * The settings of realms, as they stand in `domains.cfg` and in the parameters of /access/domains. Names, limits and
- * defaults are those of the public API; `order`, `autocreate-limit` and `capath` of openid realms are ours.
+ * Realm settings, as stored in `domains.cfg` and accepted by /access/domains. Names, limits and defaults
+ * match the Proxmox VE API. `order`, `autocreate-limit` and `capath` for OpenID realms are Ryokan extensions.
  */
 import { msg } from '../text.ts';
 import { defineFormat, notValid } from './formats.ts';
@@ -11,7 +11,7 @@ const Optional = Type.Optional;
 
 export const RealmId = () => Format('pve-realm', { maxLength: 32, description: 'The realm.' });
 
-/** The rule of what syncs a realm: it makes, changes and removes users and groups. */
+/** Permission required to sync a realm. A sync creates, updates and removes users and groups. */
 export const syncsRealm = {
   and: [
     { perm: '/access/realm/{realm}', privs: ['Realm.AllocateUser'] },
@@ -32,7 +32,7 @@ const flag = (description: string, byDefault?: boolean) =>
   Optional(Type.Boolean({ description, ...(byDefault === undefined ? {} : { default: byDefault }) }));
 const plainWords = '[^\\x00-\\x1F\\x7F <>#"]*';
 
-/** What a sync does; the same names as parameters of a sync, of a sync job and in `sync-defaults-options`. */
+/** Sync options, shared by sync requests, sync jobs and `sync-defaults-options`. */
 export const syncFields = {
   scope: Optional(Enum(['users', 'groups', 'both'], { description: 'Objects to synchronize.' })),
   'enable-new': Optional(
@@ -58,7 +58,7 @@ const SyncDefaults = Type.Object({
   purge: Optional(Type.Boolean({ description: 'Deprecated: use remove-vanished=acl.' })),
 });
 
-/** Every setting of every type of realm. */
+/** Settings of all realm types. */
 export const realmFields = {
   comment: text(4096, 'Shown on the login page.'),
   default: flag('Preselected on the login page.'),
@@ -178,7 +178,7 @@ export const realmFields = {
   'query-userinfo': flag('Request additional claims from the userinfo endpoint of the provider.', true),
 };
 
-/** Fixed once the realm exists: users are known by it. */
+/** Settings that cannot change after the realm is created, because user identities depend on them. */
 export const fixedRealmFields = {
   'username-claim': Optional(
     Type.String({
@@ -201,7 +201,7 @@ const directory = [
   ...(['group_classes', 'sync-defaults-options'] as const),
 ] as const;
 
-/** What a realm of each type can have, and what it must have. */
+/** Allowed and required settings for each realm type. */
 export const realmShapes: Readonly<
   Record<RealmType, { readonly fields: readonly RealmField[]; readonly required: readonly RealmField[] }>
 > = {

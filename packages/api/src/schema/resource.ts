@@ -1,9 +1,9 @@
-/** Result shapes that several methods share. */
+/** Result schemas shared by several methods. */
 import { Bit, Bytes, Enum, Texts, Type } from './types.ts';
 
 const Optional = Type.Optional;
 
-/** One row of /cluster/resources; `id` is `qemu/100`, `node/pve1`, `storage/pve1/local`. */
+/** Entry of /cluster/resources. Examples of `id`: `qemu/100`, `node/pve1`, `storage/pve1/local`. */
 export const Resource = Type.Object({
   id: Type.String(),
   type: Enum(['node', 'storage', 'pool', 'qemu', 'lxc', 'openvz', 'sdn', 'network']),
@@ -57,7 +57,10 @@ export const Resource = Type.Object({
   texts: Texts(),
 });
 
-/** One row of a task list; `status` only when ended, except where running tasks are listed as RUNNING. */
+/**
+ * Entry of a task list. `status` is set only for finished tasks, except in lists that report running tasks as
+ * RUNNING.
+ */
 export const TaskListRow = Type.Object({
   upid: Type.String(),
   node: Type.String(),
@@ -75,7 +78,7 @@ export const TaskListRow = Type.Object({
   texts: Texts(),
 });
 
-/** What a console call answers: where to connect, and a ticket for just this console. */
+/** Response to a console request: the port to connect to and a ticket that is valid only for this console. */
 export const ConsoleAccess = Type.Object({
   user: Type.String(),
   ticket: Type.String(),

@@ -1,4 +1,7 @@
-/** Public SSH keys as people have them in files: lines of sshd(8), and the blocks that PuTTYgen saves (RFC 4716). */
+/**
+ * Parses SSH public keys in the `authorized_keys` format of sshd(8) and in the RFC 4716 block format that
+ * PuTTYgen saves.
+ */
 import { ParameterError } from '../errors.ts';
 import { msg, type Text } from '../text.ts';
 
@@ -6,7 +9,10 @@ export type SshKeys =
   | { readonly lines: readonly string[]; readonly problem?: undefined }
   | { readonly lines?: undefined; readonly problem: Text };
 
-/** Keys as `authorized_keys` has them, a line each, or what is wrong with the text. */
+/**
+ * Converts `text` to `authorized_keys` lines, one per key. Returns an error message instead if the text is
+ * invalid.
+ */
 export function readSshKeys(text: string): SshKeys {
   if (/-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|^PuTTY-User-Key-File-\d/m.test(text)) {
     return {
@@ -34,20 +40,24 @@ export function readSshKeys(text: string): SshKeys {
   };
 }
 
-/** The keys that a parameter has, a line each. Throws ParameterError. */
+/** Returns the keys in a request parameter, one per line. Throws `ParameterError` if the text is invalid. */
 export function requireSshKeys(parameter: string, text: string): string {
   const { lines, problem } = readSshKeys(text);
   if (problem) throw new ParameterError({ [parameter]: problem });
   return lines.join('\n');
 }
 
-/** `[options] type base64 [comment]`, sshd(8). */
+/** Checks whether a line has the sshd(8) key format `[options] type base64 [comment]`. */
 export const isSshKey = (line: string): boolean =>
   /(?:^|\s)(?:ssh-(?:rsa|dss|ed25519)|ecdsa-sha2-nistp\d+|sk-[a-z0-9-]+@openssh\.com)(?:-cert-v01@openssh\.com)?\s+AAAA[0-9A-Za-z+/]*=*(?:\s|$)/.test(
     line,
   );
 
-/** Headers `Name: value`, whose lines may go on after a backslash, then the key. Its type is the key's first field. */
+/**
+ * Converts the body of an RFC 4716 block to an `authorized_keys` line. The body consists of `Name: value`
+ * headers, which can be continued with a backslash, followed by the key. The key type is read from the first
+ * field of the key data.
+ */
 function keyOfBlock(body: string): string {
   const joined = body.replace(/\\\s*\n/g, '');
   const comment = /^Comment:\s*"?(.*?)"?\s*$/im.exec(joined)?.[1] ?? '';

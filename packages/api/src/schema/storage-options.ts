@@ -1,4 +1,4 @@
-/** Properties of a storage definition (storage.cfg), as POST and PUT /storage take them. */
+/** Properties of a storage definition (storage.cfg), as accepted by POST and PUT /storage. */
 import { msg, type Text } from '../text.ts';
 import { checkFormat, defineFormat, notValid, splitList } from './formats.ts';
 import { PropertyString } from './property-string.ts';
@@ -6,14 +6,19 @@ import { Enum, Format, Type } from './types.ts';
 
 const Optional = Type.Optional;
 
-/** A path that a storage may have: absolute, without steps up and without characters that the document cannot hold. */
+/**
+ * Validates a storage path. It must be absolute and must not contain `..` or characters that storage.cfg
+ * cannot represent.
+ */
 function storagePathProblem(text: string): Text | undefined {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what this refuses
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern rejects control characters
   const fits = /^\/[^;()\x00-\x1f]+$/.test(text) && !text.split('/').includes('..');
   return fits ? undefined : notValid(msg('format.absolutePath')`absolute path`);
 }
 
-/** `iso=isos`: a content type and its folder below the storage's path. */
+/**
+ * Validates an override such as `iso=isos`, which maps a content type to a directory below the storage path.
+ */
 function folderOverrideProblem(text: string): Text | undefined {
   const match = /^(images|rootdir|iso|vztmpl|backup|snippets|import)=\/?([^/].*)$/.exec(text);
   const path = match?.[2];
@@ -25,7 +30,10 @@ function folderOverrideProblem(text: string): Text | undefined {
   return fits ? undefined : notValid(msg('format.contentFolder')`folder for a content type (iso=path)`);
 }
 
-/** `192.0.2.1:3260`, `san.example.com`, `[2001:db8::1]:6789`. */
+/**
+ * Validates a host with an optional port, such as `192.0.2.1:3260`, `san.example.com` or
+ * `[2001:db8::1]:6789`.
+ */
 function portalProblem(text: string): Text | undefined {
   const [, bracketed, plain, port] = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const host = bracketed ?? plain ?? text;
@@ -33,7 +41,7 @@ function portalProblem(text: string): Text | undefined {
   return fits ? undefined : notValid(msg('format.portal')`server address with an optional port`);
 }
 
-/** A power of two from 512 bytes to 16 MiB: `16k`. */
+/** Validates a block size such as `16k`. It must be a power of two from 512 bytes to 16 MiB. */
 function blockSizeProblem(text: string): Text | undefined {
   const [, digits, unit = ''] = /^([1-9]\d{0,7})([kKmM]?)$/.exec(text) ?? [];
   const bytes = Number(digits) * { '': 1, k: 1024, m: 1024 ** 2 }[unit.toLowerCase() as '' | 'k' | 'm'];
@@ -64,7 +72,7 @@ defineFormat('pve-dir-override', folderOverrideProblem);
 const keep = (what: string) =>
   Optional(Type.Integer({ minimum: 0, description: `Number of ${what} backups to keep.` }));
 
-/** How many backups of a guest stay. */
+/** Retention settings: the number of backups to keep per guest. */
 export const PruneBackups = Type.Object({
   'keep-all': Optional(Type.Boolean({ description: 'Keep all; excludes the other options.' })),
   'keep-last': keep('newest'),
@@ -86,7 +94,7 @@ const BandwidthLimit = Type.Object({
   restore: limit('restores'),
 });
 
-/** Properties that can be changed later. */
+/** Properties that can be changed after the storage is created. */
 export const storageOptions = {
   content: Optional(
     Format('pve-storage-content-list', {
@@ -177,11 +185,14 @@ export const storageOptions = {
   ),
 };
 
-/** Names in a pool or on a server that commands take as one argument and never for an option. */
+/**
+ * Returns the schema of a name in a pool or on a server. The default pattern ensures that a command cannot
+ * mistake the name for an option or for several arguments.
+ */
 const name = (description: string, pattern = '[A-Za-z0-9_][A-Za-z0-9_.:/-]*') =>
   Optional(Type.String({ pattern, maxLength: 255, description }));
 
-/** Of storages elsewhere: how to reach them and log in. */
+/** Connection, credential and backend settings of remote and pool-based storages. */
 export const storageServerOptions = {
   server: Optional(Format('pve-storage-server', { description: 'Server name or IP address.' })),
   options: Optional(
@@ -269,7 +280,7 @@ export const storageServerOptions = {
   ),
 };
 
-/** Properties that are set once. */
+/** Properties that can only be set when the storage is created. */
 export const storageFixedOptions = {
   export: Optional(Format('pve-storage-path', { description: 'The exported directory (NFS).' })),
   share: name('The share (CIFS).', '[^/\\\\,\\s]+'),
@@ -301,7 +312,7 @@ export const storageFixedOptions = {
   ),
 };
 
-/** Reads the value of content-dirs: content type to folder. */
+/** Parses the value of `content-dirs` into a map from content type to directory. */
 export function parseContentDirs(text: string): Record<string, string> {
   const folders: Record<string, string> = {};
   for (const part of splitList(text)) {

@@ -1,6 +1,7 @@
 /**
- * The types of storage: what they can hold and which properties they have, in the order of a form. Drivers, the API, the
- * documentation and the Web UI read it here; packages/server/src/storage/registry.ts adds the programs.
+ * Describes each storage type: its content types and its properties, in form order. Drivers, the API, the
+ * documentation and the Web UI all use this table. packages/server/src/storage/registry.ts adds the
+ * implementations.
  */
 import { storageFixedOptions, storageOptions, storageServerOptions } from './storage-options.ts';
 import type { TSchema } from './types.ts';
@@ -13,16 +14,16 @@ const disks = ['images', 'rootdir'] as const;
 type Content = (typeof files)[number] | (typeof disks)[number];
 
 export interface StorageTypeFacts {
-  /** Proper name, the same in every language. */
+  /** Display name. It is not translated. */
   readonly title: string;
   readonly content: readonly Content[];
-  /** Of a new storage that does not say. */
+  /** Content types of a new storage that does not specify any. */
   readonly defaultContent: readonly Content[];
-  /** Without which none can be defined. */
+  /** Properties that every storage of this type must set. */
   readonly required: readonly StorageOption[];
-  /** Beside those and the ones that every storage has. */
+  /** Optional properties, in addition to the ones common to all storages. */
   readonly options: readonly StorageOption[];
-  /** A folder that the storage mounts by itself; nobody but its driver may touch it. */
+  /** The driver mounts the storage directory itself. No other code may access that directory directly. */
   readonly mounts?: true;
   /** All nodes see the same volumes. */
   readonly shared?: true;
@@ -145,18 +146,18 @@ export const storageTypes = {
 
 export type StorageTypeName = keyof typeof storageTypes;
 
-/** Of drivers that do not come with the product; a node adds them when it starts. */
+/** Storage types of third-party drivers. A node registers them at startup. */
 const otherTypes = new Map<string, StorageTypeFacts>();
 
 export const addStorageTypeFacts = (type: string, facts: StorageTypeFacts): void =>
   void otherTypes.set(type, facts);
 
-/** The facts of a type; undefined for one that is not known here. */
+/** Returns the description of a storage type, or undefined if the type is unknown. */
 export function storageTypeFacts(type: string): StorageTypeFacts | undefined {
   return Object.hasOwn(storageTypes, type) ? storageTypes[type as StorageTypeName] : otherTypes.get(type);
 }
 
-/** All properties that storages of a type can have. */
+/** Returns all properties that a storage of the given type supports. */
 export function storageOptionsOf(facts: Omit<StorageTypeFacts, 'title' | 'defaultContent'>): StorageOption[] {
   const { content, required, options, mounts } = facts;
   const keeps = (wanted: Content) => content.includes(wanted);
@@ -172,8 +173,8 @@ export function storageOptionsOf(facts: Omit<StorageTypeFacts, 'title' | 'defaul
   ];
 }
 
-/** The schema of a property, whose description helps in forms and manuals. */
+/** Returns the schema of a property. Forms and manuals use its description as help text. */
 export const storageOptionSchema = (option: StorageOption): TSchema => allStorageOptions[option];
 
-/** Properties that cannot be changed later. */
+/** Returns true if the property cannot be changed after the storage is created. */
 export const isFixedOption = (option: string): boolean => Object.hasOwn(storageFixedOptions, option);

@@ -1,6 +1,6 @@
 /**
- * Building blocks for parameter and result schemas: TypeBox types with the scalar formats of the public API.
- * `format` names a check in formats.ts; `Bit` is a boolean as the wire has it in results (0 or 1).
+ * TypeBox helpers for parameter and result schemas, using the scalar formats of the public API. `format`
+ * refers to a validator in formats.ts. `Bit` is a boolean in a result, encoded as 0 or 1.
  */
 import {
   type Static,
@@ -26,21 +26,24 @@ type StringOptions = {
   [extra: string]: unknown;
 };
 
-/** A string with a named format. A name ending in `-list` accepts several values split by `,`, `;` or blanks. */
+/**
+ * A string with a named format. A name ending in `-list` accepts several values separated by `,`, `;` or
+ * spaces.
+ */
 export const Format = (format: string, options: StringOptions = {}) => Type.String({ format, ...options });
 
-/** A boolean in a result: the wire carries 0 or 1. */
+/** A boolean in a result, encoded as 0 or 1. */
 export const Bit = (description?: string) =>
   Type.Unsafe<0 | 1>({ type: 'integer', minimum: 0, maximum: 1, ...(description ? { description } : {}) });
 
-/** A fixed set of words. */
+/** A string that must be one of `values`. */
 export const Enum = <const T extends string>(values: readonly T[], options: Record<string, unknown> = {}) =>
   Type.Unsafe<T>({ type: 'string', enum: [...values], ...options });
 
-/** No result. */
+/** Result of a method that returns nothing. */
 export const Null = () => Type.Null();
 
-/** What `withTexts` (text.ts) adds to an object in a result. */
+/** The `texts` property that `withTexts` (text.ts) adds to a result object. */
 export const Texts = () =>
   Type.Optional(
     Type.Unsafe<TextsByProperty>({
@@ -70,12 +73,12 @@ export const Digest = () =>
     maxLength: 64,
     description: 'Reject the change if the current configuration has a different digest (SHA-1).',
   });
-/** Index entries of a folder of the API. */
+/** Index listing of an API directory. */
 export const Subdirs = () => Type.Array(Type.Object({ subdir: Type.String() }));
 
 /**
- * A family of numbered keys such as net0..net31, as an object schema fragment: spread it into TypeBox properties.
- * Each key is optional. `family` marks its members so that documentation can fold them into `net[n]`.
+ * Returns optional properties for a family of numbered keys such as net0..net31, to be spread into an object
+ * schema. Each key is tagged with `family` so that the documentation can collapse them into `net[n]`.
  */
 export function family<const N extends string, const C extends number, S extends TSchema>(
   name: N,

@@ -1,9 +1,11 @@
-/** Task ids as clients know them: `UPID:node:pid:pstart:starttime:type:id:user:`, numbers in upper-case hex. */
+/**
+ * Task IDs (UPIDs) in the format `UPID:node:pid:pstart:starttime:type:id:user:`. Numbers are uppercase hex.
+ */
 
 export interface Upid {
   readonly node: string;
   readonly pid: number;
-  /** Start of the process in clock ticks since boot. */
+  /** Process start time in clock ticks since boot. */
   readonly pstart: number;
   /** Seconds since the epoch. */
   readonly starttime: number;
@@ -14,7 +16,10 @@ export interface Upid {
 }
 
 const hex = (value: number): string => value.toString(16).toUpperCase().padStart(8, '0');
-/** The id field cannot hold colons or blanks, nor the path of a call a slash. */
+/**
+ * Percent-encodes colons and whitespace, which the `id` field cannot contain, and slashes, which would break
+ * request paths.
+ */
 const clean = (text: string): string => text.replace(/[:/\s]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
 
 export function formatUpid(upid: Upid): string {
@@ -22,7 +27,7 @@ export function formatUpid(upid: Upid): string {
   return `UPID:${node}:${hex(pid)}:${hex(pstart)}:${hex(starttime)}:${type}:${clean(id)}:${user}:`;
 }
 
-/** Undefined when the text is not a UPID. */
+/** Parses a UPID. Returns undefined if `text` is not a valid UPID. */
 export function parseUpid(text: string): Upid | undefined {
   const match =
     /^UPID:([a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?):([0-9A-F]{8}):([0-9A-F]{8,9}):([0-9A-F]{8}):([^:\s]+):([^:\s]*):([^:\s]+):$/.exec(

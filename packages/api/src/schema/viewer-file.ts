@@ -1,6 +1,6 @@
 /**
- * The file that opens remote-viewer on a guest's screen (virt-viewer's man page remote-viewer, "CONNECTION FILE"): what
- * `POST …/spiceproxy` answers, a line for each value. Browsers save it as .vv.
+ * Formats the response of `POST …/spiceproxy` as a connection file for remote-viewer, with one line per
+ * value. Browsers save it as a .vv file. See "CONNECTION FILE" in the remote-viewer man page.
  */
 export function viewerFile(fields: unknown): string {
   const lines = Object.entries((fields ?? {}) as Record<string, unknown>)

@@ -87,7 +87,7 @@ describe('volume names', () => {
     expect(backup).toMatchObject({ vmid: 100, ctime: new Date(2026, 0, 31, 23, 59, 58).getTime() / 1000 });
   });
 
-  /** None of these may ever become a path. */
+  /** Malicious or malformed names that must never be turned into a path. */
   const attacks = [
     '',
     '/',
@@ -151,8 +151,8 @@ describe('volume names', () => {
     try {
       parseVolumeName(name);
     } catch (error) {
-      // The text goes into logs and reason phrases: one line, not too long.
-      // biome-ignore lint/suspicious/noControlCharactersInRegex: what must not be there
+      // The message ends up in logs and HTTP reason phrases, so it must be a single short line.
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: asserts that there are no control characters
       expect((error as Error).message).not.toMatch(/[\x00-\x1f\u2028]/);
       expect((error as Error).message.length).toBeLessThan(200);
     }

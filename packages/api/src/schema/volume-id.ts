@@ -1,36 +1,37 @@
 /**
- * Volume ids: `<storage>:<volume name>`, and the one grammar of volume names. Nothing else in the product takes a
- * volume name apart, so that what stands here is also the guard against names that lead out of a storage.
+ * Parses volume IDs (`<storage>:<volume name>`). No other module parses volume names, so this grammar is also
+ * the defense against path traversal out of a storage.
  *
- *   100/vm-100-disk-0.qcow2                              image in a folder of its owner (file storages)
- *   100/base-100-disk-0.qcow2/101/vm-101-disk-0.qcow2    linked clone: its base in front
- *   vm-100-disk-0, base-100-disk-0/vm-101-disk-0         the same on storages with flat names (LVM, ZFS, RBD)
- *   lun1, 0.0.1.scsi-3600140…                            a disk that an iSCSI target offers; it belongs to no guest
- *   iso/x.iso  vztmpl/x.tar.zst  backup/vzdump-…  snippets/x.yaml  import/x.qcow2
- *   backup/vm/100/2026-01-31T23:59:59Z                   deduplicated backup; the time in UTC
+ * Forms of volume names:
+ * - `100/vm-100-disk-0.qcow2`: image in its owner's directory (file-based storages)
+ * - `100/base-100-disk-0.qcow2/101/vm-101-disk-0.qcow2`: linked clone, prefixed with its base image
+ * - `vm-100-disk-0`, `base-100-disk-0/vm-101-disk-0`: the same on storages with flat names (LVM, ZFS, RBD)
+ * - `lun1`, `0.0.1.scsi-3600140…`: LUN of an iSCSI target, which no guest owns
+ * - `iso/x.iso`, `vztmpl/x.tar.zst`, `backup/vzdump-…`, `snippets/x.yaml`, `import/x.qcow2`: plain files
+ * - `backup/vm/100/2026-01-31T23:59:59Z`: deduplicated backup, with the time in UTC
  *
- * Source: the volume ids of the public API of Proxmox VE.
+ * Source: the volume IDs of the public API of Proxmox VE.
  */
 
 import { ParameterError, RyokanError } from '../errors.ts';
 import { msg } from '../text.ts';
 
 export const fileContents = ['iso', 'vztmpl', 'backup', 'snippets', 'import'] as const;
-/** Content types whose volumes are finished files under names that people choose. */
+/** Content types whose volumes are plain files with user-chosen names. */
 export type FileContent = (typeof fileContents)[number];
 
-/** `luks`: an encrypted raw disk. */
+/** `luks` is an encrypted raw disk. */
 export const imageFormats = ['raw', 'qcow2', 'vmdk', 'subvol', 'luks'] as const;
 export type ImageFormat = (typeof imageFormats)[number];
 
-/** Formats of disks that can be imported. */
+/** Disk formats that can be imported. */
 export const importableFormats = ['raw', 'qcow2', 'vmdk', 'vdi', 'vhd', 'vhdx'] as const;
 export type ImportableFormat = (typeof importableFormats)[number];
-/** Formats of content `import`: disks, and whole machines. */
+/** Formats of the content type `import`: single disks and complete VMs. */
 export type ImportFormat = ImportableFormat | 'ova' | 'ovf';
 
 type Compression = 'gz' | 'lzo' | 'zst' | 'bz2';
-/** Formats of finished files in the words of the public API. */
+/** Formats of file volumes, as named by the public API. */
 export type FileFormat =
   | 'iso'
   | 'snippet'
@@ -46,22 +47,22 @@ export type FileFormat =
   | 'pbs-vm'
   | 'pbs-ct';
 
-/** Where an image stands: the folder's VMID (undefined for flat names) and the last part of its name. */
+/** Location of a disk image within its storage: the owner and the file name. */
 export interface ImagePlace {
-  /** The guest that owns it. */
+  /** VMID of the guest that owns the image. */
   readonly vmid: number;
-  /** `vm-100-disk-0.qcow2`; without extension on storages with flat names. */
+  /** File name, such as `vm-100-disk-0.qcow2`. Flat names usually have no extension. */
   readonly file: string;
   readonly format: ImageFormat;
-  /** False: flat name. */
+  /** True if the image is in a directory named after the VMID, false for a flat name. */
   readonly folder: boolean;
 }
 
 export interface ImageName extends ImagePlace {
   readonly kind: 'image';
-  /** Template image: linked clones may rest on it. */
+  /** Whether this is a template image, which can back linked clones. */
   readonly isBase: boolean;
-  /** What this image is a linked clone of. */
+  /** Base image, if this image is a linked clone. */
   readonly base?: ImagePlace;
 }
 
@@ -70,13 +71,16 @@ export interface FileName {
   readonly content: FileContent;
   readonly file: string;
   readonly format: FileFormat;
-  /** Owner of a backup, from its name. */
+  /** Owner of a backup, parsed from its name. */
   readonly vmid?: number;
-  /** When a backup was made, from its name: seconds since the epoch, the name read as local time. */
+  /**
+   * Creation time of a backup in seconds since the epoch, parsed from its name. The timestamp in a vzdump
+   * file name is local time.
+   */
   readonly ctime?: number;
 }
 
-/** A disk that a server offers: it has no owner, and is neither made nor removed here. */
+/** A LUN that a storage server exports. It has no owner, and Ryokan neither creates nor removes it. */
 export interface LunName {
   readonly kind: 'lun';
   readonly content: 'images';
@@ -94,7 +98,10 @@ export interface VolumeId {
 
 const storageId = /^[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]$/;
 
-/** Splits `local:iso/x.iso`. Checks the storage id; the name is checked by parseVolumeName. Throws RyokanError. */
+/**
+ * Splits a volume ID such as `local:iso/x.iso`. Throws `RyokanError` if the storage ID is invalid or the name
+ * is empty. Use `parseVolumeName` to validate the name.
+ */
 export function parseVolumeId(volid: string): VolumeId {
   const colon = volid.indexOf(':');
   const storage = volid.slice(0, Math.max(colon, 0));
@@ -112,7 +119,7 @@ export function formatVolumeId(storage: string, name: string): string {
   return `${storage}:${name}`;
 }
 
-/** Takes a volume name apart. Throws RyokanError 'parameter' for anything outside the grammar. */
+/** Parses a volume name. Throws a `RyokanError` of kind 'parameter' if the name is invalid. */
 export function parseVolumeName(name: string): VolumeName {
   const parsed = tryParseVolumeName(name);
   if (!parsed) {
@@ -127,7 +134,7 @@ export function parseVolumeName(name: string): VolumeName {
   return parsed;
 }
 
-/** Like parseVolumeName; undefined for anything outside the grammar. */
+/** Like `parseVolumeName`, but returns undefined for an invalid name. */
 export function tryParseVolumeName(name: string): VolumeName | undefined {
   if (name.length > 1024) return undefined;
   const parts = name.split('/');
@@ -147,16 +154,22 @@ export function tryParseVolumeName(name: string): VolumeName | undefined {
     : imageName(flatPlace(first));
 }
 
-/** `lun1`; `0.0.1.scsi-3600140…`: channel, id and number of the LUN, then the name that the node gives the disk for good. */
+/**
+ * Matches `lun1` and `0.0.1.scsi-3600140…`. The second form consists of the SCSI channel, target ID and LUN,
+ * followed by the disk's persistent device name.
+ */
 const lunPattern = /^(?:lun\d{1,5}|\d{1,5}\.\d{1,5}\.\d{1,5}\.[A-Za-z0-9][A-Za-z0-9_.:+=-]{0,200})$/;
 
-/** The name of an image as text; the opposite of parseVolumeName. */
+/** Formats the volume name of an image. This is the inverse of `parseVolumeName`. */
 export function formatImageName(image: ImagePlace, base?: ImagePlace): string {
   const own = image.folder ? `${image.vmid}/${image.file}` : image.file;
   return base ? `${formatImageName(base)}/${own}` : own;
 }
 
-/** The volume id of a linked clone without its base: the image itself is found by that, too. Others stay as they are. */
+/**
+ * Strips the base image prefix from the volume ID of a linked clone. The result still identifies the clone.
+ * Other volume IDs are returned unchanged.
+ */
 export function withoutBase(volid: string): string {
   const { storage, name } = parseVolumeId(volid);
   const image = tryParseVolumeName(name);
@@ -176,7 +189,7 @@ function cloneName(base: ImagePlace | undefined, image: ImagePlace | undefined):
 
 const vmidPattern = /^[1-9][0-9]{2,8}$/;
 
-/** An image in a folder: any plain file name with a disk format's extension. */
+/** Parses an image in a VMID directory. Accepts any plain file name with a disk format extension. */
 function place(file: string | undefined, folder: string | undefined): ImagePlace | undefined {
   if (file === undefined || folder === undefined || !vmidPattern.test(folder)) return undefined;
   const match = /\.(raw|qcow2|vmdk|subvol|luks)$/.exec(file);
@@ -184,7 +197,7 @@ function place(file: string | undefined, folder: string | undefined): ImagePlace
   return { vmid: Number(folder), file, format: match[1] as ImageFormat, folder: true };
 }
 
-/** An image with a flat name: the owner stands in the name itself. */
+/** Parses an image with a flat name, which contains the owner's VMID. */
 function flatPlace(file: string): ImagePlace | undefined {
   const match = /^(vm|base|subvol|basevol)-([1-9][0-9]{2,8})-[A-Za-z0-9_][A-Za-z0-9_.+-]*$/.exec(file);
   if (!match || file.length > 255) return undefined;
@@ -194,12 +207,13 @@ function flatPlace(file: string): ImagePlace | undefined {
 }
 
 /**
- * Can a volume have this file name at all? No folders, nothing hidden, no control characters, none that a volume id
- * could not carry through URLs (`% ? #`), property strings and lists (`, ; "`) or other tools (`\`); at most 255 bytes.
- * Wider than what an upload may be called: people also copy files into a storage by hand.
+ * Checks whether `file` is a valid file name for a volume. Rejects paths, hidden files, control characters
+ * and names longer than 255 bytes. Also rejects characters that would break URLs (`% ? #`), property strings
+ * and lists (`, ; "`) or other tools (`\`). This is more lenient than the rule for uploads, because users
+ * also copy files into a storage manually.
  */
 export function isPlainFileName(file: string): boolean {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what this refuses
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern rejects control characters
   const forbidden = /[\x00-\x1f\x7f-\x9f\u2028\u2029\ufffd/\\%?#,;"<>|*]/;
   return (
     file !== '' &&
@@ -210,17 +224,17 @@ export function isPlainFileName(file: string): boolean {
   );
 }
 
-/** What a file of each content type ends in; the first group gives the format. */
+/** File extensions of each content type. The first capture group determines the format. */
 const extensions: Readonly<Record<FileContent, RegExp>> = {
   iso: /\.(iso|img)$/i,
-  // Without compression: an OCI archive.
+  // An uncompressed .tar is an OCI archive.
   vztmpl: /\.tar(?:\.(gz|xz|zst|bz2))?$/,
   backup: /\.(tgz|(?:tar|vma)(?:\.(?:gz|lzo|zst|bz2))?)$/,
   snippets: /(?:)$/,
   import: /\.(qcow2|raw|img|vmdk|vdi|vhd|vhdx|ova|ovf)$/i,
 };
 
-/** The endings in words, for errors. */
+/** Human-readable lists of the allowed extensions, for error messages. */
 export const extensionHelp: Readonly<Record<FileContent, string>> = {
   iso: '.iso or .img',
   vztmpl: '.tar.gz, .tar.xz, .tar.zst, .tar.bz2 or .tar',
@@ -229,16 +243,19 @@ export const extensionHelp: Readonly<Record<FileContent, string>> = {
   import: '.ova, .ovf, .qcow2, .raw, .img, .vmdk, .vdi, .vhd or .vhdx',
 };
 
-/** A file inside an OVA, as import-from names it: `local:import/web.ova/disk1.vmdk`. It is no volume of its own. */
+/**
+ * A file inside an OVA, as referenced by `import-from`, such as `local:import/web.ova/disk1.vmdk`. It is not
+ * a volume itself.
+ */
 export interface ArchiveMember {
-  /** Volume id of the OVA. */
+  /** Volume ID of the OVA. */
   readonly archive: string;
   readonly member: string;
-  /** Absent when the name does not say: then the content does. */
+  /** Undefined if the extension does not reveal the format, which must then be detected from the content. */
   readonly format?: ImportableFormat;
 }
 
-/** Takes such a name apart; undefined for every other volume id. */
+/** Parses a reference to a file inside an OVA. Returns undefined for any other volume ID. */
 export function tryParseArchiveMember(volid: string): ArchiveMember | undefined {
   const [, archive, member] = /^([^:/]+:import\/[^/]+\.ova)\/([^/]+)$/i.exec(volid) ?? [];
   if (archive === undefined || member === undefined || !isPlainFileName(member)) return undefined;
@@ -246,13 +263,16 @@ export function tryParseArchiveMember(volid: string): ArchiveMember | undefined 
   return { archive, member, ...(format ? { format } : {}) };
 }
 
-/** The disk format that a file name ends in. */
+/** Returns the importable disk format that matches the extension of `file`, if any. */
 export function importableFormat(file: string): ImportableFormat | undefined {
   const ending = /\.([a-z0-9]+)$/i.exec(file)?.[1]?.toLowerCase();
   return ending === 'img' ? 'raw' : importableFormats.find((format) => format === ending);
 }
 
-/** A file of a content type, from the last part of its volume name; undefined when it does not fit. */
+/**
+ * Parses the part of a volume name after the content type. Returns undefined if it is not valid for
+ * `content`.
+ */
 export function tryParseFileName(content: FileContent, file: string): FileName | undefined {
   if (content === 'backup' && file.includes('/')) return deduplicatedBackup(file);
   if (!isPlainFileName(file)) return undefined;
@@ -269,7 +289,10 @@ export function tryParseFileName(content: FileContent, file: string): FileName |
   return { kind: 'file', content, file, format, ...(content === 'backup' ? backupFacts(file) : {}) };
 }
 
-/** `vm/100/2026-01-31T23:59:59Z`: a folder that names the pieces of the backup. */
+/**
+ * Parses a name such as `vm/100/2026-01-31T23:59:59Z`, which is the directory that indexes the chunks of a
+ * deduplicated backup.
+ */
 function deduplicatedBackup(file: string): FileName | undefined {
   const [, type, vmid, time = ''] =
     /^(vm|ct)\/([1-9]\d{2,8})\/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)$/.exec(file) ?? [];
@@ -285,12 +308,12 @@ function deduplicatedBackup(file: string): FileName | undefined {
   };
 }
 
-/** Whose backup it is, by its volume name or path. */
+/** Returns true if a volume name or path refers to a VM backup rather than a container backup. */
 export function isVmBackup(name: string): boolean {
   return /\.vma(?:\.\w+)?$/.test(name) || /(?:^|\/)vm\/\d+\/[\dTZ:-]+$/.test(name);
 }
 
-/** Is this the path or volume name of a deduplicated backup? */
+/** Returns true if a volume name or path refers to a deduplicated backup. */
 export function isDeduplicated(name: string): boolean {
   return /(?:^|\/)(?:vm|ct)\/\d+\/[\dTZ:-]+$/.test(name);
 }
@@ -299,7 +322,7 @@ function snippet(file: string): FileName {
   return { kind: 'file', content: 'snippets', file, format: 'snippet' };
 }
 
-/** `vzdump-qemu-100-2026_01_31-23_59_59.vma.zst` says whose backup it is and when it was made. */
+/** Extracts the VMID and creation time from a name such as `vzdump-qemu-100-2026_01_31-23_59_59.vma.zst`. */
 function backupFacts(file: string): { vmid?: number; ctime?: number } {
   const match = /^vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-(\d{4})_(\d\d)_(\d\d)-(\d\d)_(\d\d)_(\d\d)\./.exec(
     file,
@@ -310,15 +333,19 @@ function backupFacts(file: string): { vmid?: number; ctime?: number } {
   return { vmid, ctime: Math.floor(time / 1000) };
 }
 
-/** Turns the name of a file that somebody uploads into one that a volume may have: folders cut off, the rest ASCII. */
+/**
+ * Converts the name of an uploaded file to a safe volume file name. Strips directories and replaces unsafe
+ * characters with `_`.
+ */
 export function sanitizeFileName(given: string): string {
   const last = given.replace(/^.*[/\\]/s, '').trim();
   return last.replace(/[^a-zA-Z0-9_.+=-]/gu, '_').replace(/^\.+/, (dots) => '_'.repeat(dots.length));
 }
 
 /**
- * The name under which an upload or a download is stored. Throws ParameterError on `filename` with what would fit,
- * in the public API's words `wrong file extension` for a known name of the wrong kind.
+ * Returns the file name under which an upload or download is stored. Throws `ParameterError` for `filename`
+ * if the length or extension is invalid. The extension error starts with `wrong file extension`, as in the
+ * public API, and lists the allowed extensions.
  */
 export function uploadFileName(content: FileContent, given: string): string {
   const file = sanitizeFileName(given);
@@ -337,14 +364,17 @@ export function uploadFileName(content: FileContent, given: string): string {
   return file;
 }
 
-/** Is this a name that a new volume may get, as uploadFileName makes it? */
+/**
+ * Returns true if `file` is allowed for a new volume, meaning that `uploadFileName` would not need to
+ * sanitize it.
+ */
 export function isSafeFileName(file: string): boolean {
   return isPlainFileName(file) && sanitizeFileName(file) === file;
 }
 
-/** Text from outside, made fit for an error message. */
+/** Sanitizes and truncates untrusted text for use in an error message. */
 function printable(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what this removes
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern replaces control characters
   const clean = text.replace(/[\x00-\x1f\x7f-\x9f\u2028\u2029]/g, '?');
   return clean.length > 120 ? `${clean.slice(0, 120)}…` : clean;
 }

@@ -1,4 +1,4 @@
-/** Commands of `pveum` that are no plain method, and their text, against an HTTP server on a real Unix socket. */
+/** Tests the hand-written `pveum` commands and their output against an HTTP server on a real Unix socket. */
 import { expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';
 import { explanation } from '../output/access-presenters.ts';

@@ -1,4 +1,4 @@
-/** Commands of `pveum` that are another call of the API than their name says. */
+/** Hand-written `pveum` commands that do not map directly to an API method. */
 
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode } from '../errors.ts';

@@ -1,4 +1,7 @@
-/** Every command of the program, described: those of the registry, the hand-written ones, and pvesh. */
+/**
+ * Returns all CLI commands with their descriptions, sorted by name: registry commands, hand-written commands
+ * and pvesh.
+ */
 import { type DescribedCommand, describedCommands } from '../help.ts';
 import type { CliHelp, CliManifest } from '../manifest.ts';
 import { pveshCommands } from './pvesh-help.ts';

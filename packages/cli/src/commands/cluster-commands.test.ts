@@ -1,4 +1,4 @@
-/** `pvecm`: what scripts cut out of its text, and what it asks for. */
+/** Tests the `pvecm` output that scripts parse, and the prompts of `pvecm`. */
 import { clusterJoin } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';

@@ -1,6 +1,6 @@
 /**
- * `pvecm status`, `nodes` and `expected`: headings and fields as scripts and books know them, filled from etcd's members and the
- * nodes that answer.
+ * Hand-written `pvecm` commands. `status`, `nodes` and `expected` print the headings and fields of Proxmox
+ * VE, which scripts and guides rely on. The data comes from the etcd members and the reachable nodes.
  */
 import { exitCode, LocalError } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
@@ -23,7 +23,7 @@ export interface Cluster {
   readonly quorate: boolean;
   readonly members: readonly Member[];
   readonly witness?: { readonly name: string; readonly votes: number; readonly online: boolean };
-  /** Members that may still let in a removed node, until they are online again. */
+  /** Members that may still accept a removed node until they come back online. */
   readonly behind?: readonly string[];
 }
 
@@ -79,7 +79,7 @@ const field = (name: string, value: string | number): string => `${`${name}:`.pa
 const hex = (id: number): string => `0x${id.toString(16).padStart(8, '0')}`;
 const sum = (members: readonly Member[]): number => members.reduce((all, { votes }) => all + votes, 0);
 
-/** Everything that `pvecm status` prints. */
+/** Returns the full output of `pvecm status`. */
 export function statusText(cluster: Cluster, now: Date): string {
   const { name, version, quorate, members } = cluster;
   const present = members.filter(({ online }) => online);
@@ -124,7 +124,10 @@ export function votesText({ quorate, members, witness }: Cluster): string {
   ].join('');
 }
 
-/** With a witness there is one more column, which says of each node that the witness is alive and votes for it. */
+/**
+ * Formats the membership table. If the cluster has a witness, an extra Qdevice column shows whether the
+ * witness is alive and voting.
+ */
 export function membersText(
   members: readonly Member[],
   cells: (member: Member) => readonly [id: string, name: string],
@@ -142,7 +145,7 @@ export function membersText(
   return `${heading('Membership information')}${line('Nodeid', 'Votes', 'Qdevice', 'Name')}${rows.join('')}`;
 }
 
-/** A command that shows the cluster; `machine` picks what the formats for programs get. */
+/** Creates a command that prints cluster state. `machine` selects the data for JSON and YAML output. */
 function show(
   words: string,
   description: string,
@@ -181,7 +184,7 @@ const expectedCommand: LocalCommand = {
     const cluster = await readCluster(session);
     const wanted = single(parsed, 'expected');
     const votes = sum(cluster.members) + (cluster.witness?.votes ?? 0);
-    // A minority that went on by itself would write a second configuration.
+    // Lowering the expected votes would allow split brain: a minority could write its own diverging config.
     if (wanted !== undefined && Number(wanted) !== votes)
       throw new LocalError(
         `The cluster expects ${votes} ${votes === 1 ? 'vote' : 'votes'}, and this cannot be set to ${wanted}. Start the missing nodes, or remove those that are gone for good with 'pvecm delnode NODE' while the cluster has a quorum`,
@@ -239,7 +242,10 @@ const removeNode: LocalCommand = {
   },
 };
 
-/** A command of Proxmox VE for what works in another way here: it says which. */
+/**
+ * Creates a stub for a Proxmox VE command that does not apply to Ryokan. The stub fails with a message that
+ * names the replacement.
+ */
 function elsewhere(
   words: string,
   args: readonly string[],

@@ -1,4 +1,7 @@
-/** `pct enter`, `exec`, `console`, `push`, `pull` and `edit`: tools for a container of this node, as root. */
+/**
+ * Implements `pct enter`, `exec`, `console`, `push`, `pull` and `edit`. These commands run as root and work
+ * on containers of the local node.
+ */
 import { type StdioOptions, spawn } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +16,7 @@ const vmidHelp = { description: 'The unique ID of the container.' } as const;
 const keepEnv = { type: 'boolean' } as const;
 const keepEnvHelp = { description: 'Also pass the environment of this shell.' } as const;
 
-/** `pct enter 100`: a root shell inside. */
+/** `pct enter 100` opens a root shell in the container. */
 const enterCommand: LocalCommand = {
   spec: {
     words: 'pct enter',
@@ -27,7 +30,7 @@ const enterCommand: LocalCommand = {
   run: (session, parsed) => attach(session, parsed, []),
 };
 
-/** `pct exec 100 -- ls -l /`; its exit code is that of the program. */
+/** `pct exec 100 -- ls -l /` runs a program in the container and exits with its exit code. */
 const execCommand: LocalCommand = {
   spec: {
     words: 'pct exec',
@@ -114,7 +117,7 @@ const pullCommand: LocalCommand = {
   },
 };
 
-/** `pct edit 100`: the only way to lines that have no option, `lxc.*`. */
+/** `pct edit 100` is the only way to change raw `lxc.*` lines, which have no corresponding option. */
 const editCommand: LocalCommand = {
   spec: { words: 'pct edit', args: ['vmid'], params: { vmid }, required: ['vmid'], implied: [] },
   description:
@@ -165,7 +168,10 @@ function attach(
   return runTool(session, parsed, 'lxc-attach', [environment, ...command], stdio);
 }
 
-/** Resolves with the exit code of the tool, which is that of the program behind it. */
+/**
+ * Runs an LXC tool against a running container. Resolves with the tool's exit code, which is the exit code of
+ * the program in the container.
+ */
 async function runTool(
   session: Session,
   parsed: ParsedArguments,
@@ -180,7 +186,7 @@ async function runTool(
   return runProgram(program, [...name, ...args], stdio);
 }
 
-/** Resolves with its exit code. */
+/** Runs a program and resolves with its exit code. */
 function runProgram(
   program: string,
   args: readonly string[],

@@ -1,4 +1,4 @@
-/** `qm guest exec` and `qm guest passwd` against an HTTP server on a real Unix socket. */
+/** Tests `qm guest exec` and `qm guest passwd` against an HTTP server on a real Unix socket. */
 import { expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';
 import { runTest, type TestRun } from '../test-support.ts';
@@ -10,7 +10,7 @@ const run = (words: string, options: TestRun = {}) =>
 
 const agent = '/nodes/pve1/qemu/100/agent';
 
-/** A program that has ended when it is asked about for the `rounds`th time. */
+/** Simulates a guest program that reports its exit on poll number `polls`. */
 function programEndsAfter(rounds: number): void {
   let asked = 0;
   daemon.handle = ({ path }) => {

@@ -1,12 +1,11 @@
-/** `qm guest exec`: runs a program in the guest by its agent, and waits for its end. */
+/** `qm guest exec` runs a program in a VM through the guest agent and waits for it to exit. */
 import { exitCode, UsageError } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
 import { isRecord } from '../output/render.ts';
 import type { Session } from '../session.ts';
 
-/** Seconds to wait when nothing else is said. */
 const defaultTimeout = 30;
-/** Pauses between questions (ms), growing: most programs end soon. */
+/** Initial polling interval. It starts short because most programs exit quickly, and then backs off. */
 const firstPause = 100;
 const longestPause = 1000;
 
@@ -55,7 +54,10 @@ export const guestExecCommand: LocalCommand = {
   },
 };
 
-/** The status of an ended program; undefined when it has not ended within `limit` ms (0: no limit). */
+/**
+ * Polls until the program exits and returns its status. Returns undefined after `timeoutMs`, where 0 means no
+ * timeout.
+ */
 async function waitForEnd(session: Session, path: string, pid: string, limit: number): Promise<unknown> {
   const until = limit === 0 ? Number.POSITIVE_INFINITY : Date.now() + limit;
   for (let pause = firstPause; ; pause = Math.min(pause * 1.5, longestPause)) {

@@ -1,4 +1,4 @@
-/** What somebody should know of a guest that has just come under high availability. */
+/** Prints advisory notes for a guest that was just added as an HA resource. */
 import type { ParamValues } from '../arguments.ts';
 import { isRecord } from '../output/render.ts';
 import { printable } from '../output/width.ts';
@@ -6,7 +6,7 @@ import type { Session } from '../session.ts';
 
 export async function sayAdvice({ api, system, output }: Session, { sid }: ParamValues): Promise<void> {
   if (output.quiet) return;
-  // The guest is protected all the same.
+  // Ignore errors, because the resource has already been added and the advice is optional.
   const { data } = await api
     .call('GET', '/cluster/ha/advice', { sid: String(sid) })
     .catch(() => ({ data: [] }));

@@ -1,4 +1,4 @@
-/** `ha-manager`: the lines that scripts read. */
+/** Tests the `ha-manager` output that scripts parse. */
 import { haResourceCreate, haResources } from '@ryokan/api/methods/ha/ha.ts';
 import { expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';

@@ -1,4 +1,7 @@
-/** `ha-manager status`, in the form that books and scripts know, and `what-if`. */
+/**
+ * Implements `ha-manager status`, in the Proxmox VE output format that scripts and guides rely on, and
+ * `ha-manager what-if`.
+ */
 import { exitCode } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
 import { isRecord, machineText, tableStyle } from '../output/render.ts';
@@ -7,7 +10,10 @@ import { printable } from '../output/width.ts';
 
 const text = (value: unknown): string => printable(String(value ?? ''));
 
-/** `quorum OK`, `lrm pve1 (active, Mon Nov 21 07:23:22 2016)`, `service vm:100 (pve1, started)` */
+/**
+ * Prints lines such as `quorum OK`, `lrm pve1 (active, Mon Nov 21 07:23:22 2016)` and
+ * `service vm:100 (pve1, started)`.
+ */
 const statusCommand: LocalCommand = {
   spec: { words: 'ha-manager status', args: [], params: {}, required: [], implied: [] },
   description:

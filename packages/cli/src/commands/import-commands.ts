@@ -1,6 +1,6 @@
 /**
- * `qm disk import`, `qm importovf`, `qm import`, `qm import-config`, `pct import-config`: machines and disks from
- * elsewhere.
+ * Commands that import guests and disks: `qm disk import`, `qm importovf`, `qm import`, `qm import-config`
+ * and `pct import-config`.
  */
 import { resolve } from 'node:path';
 import { type ImportMetadata, planImport } from '@ryokan/api/import-plan.ts';
@@ -20,10 +20,10 @@ const dryrunHelp = { description: 'Only show the new configuration.' };
 
 const nodePath = (session: Session): string => `/nodes/${encodeURIComponent(session.localNode)}`;
 
-/** A volume id as it is, a path from where the caller stands. */
+/** Returns a volume ID unchanged, and resolves a file path against the current directory. */
 const sourceOf = (text: string): string => (/^[^/]+:/.test(text) ? text : resolve(text));
 
-/** Waits for the task that an answer names. */
+/** Follows the task if the response is a UPID. Returns the exit code. */
 async function finish(session: Session, answer: unknown): Promise<number> {
   if (upidNode(answer) === undefined) return exitCode.ok;
   return followAndReport(session, answer as string, session.output.quiet ? () => {} : session.system.out);
@@ -51,7 +51,7 @@ async function importDisk(session: Session, parsed: ParsedArguments): Promise<nu
   if (code === exitCode.ok && !session.output.quiet) {
     const after = await session.api.call('GET', path, {});
     const volume = isRecord(after.data) ? String(after.data[key]).split(',')[0] : '';
-    // Scripts cut the volume out of this line, whose words are those of Proxmox VE.
+    // Scripts parse the volume ID from this line, so it uses the exact wording of Proxmox VE.
     session.system.out(`${key}: successfully imported disk '${volume}'\n`);
   }
   return code;
@@ -82,13 +82,13 @@ const diskHelp = {
 };
 const diskDescription = 'Copies a disk image into a storage, as a new disk of a guest.';
 
-/** Options of the guest that the command line may say instead of the file. */
+/** VM options that can be set on the command line, overriding the imported values. */
 const options = [
   ...['name', 'cores', 'sockets', 'memory', 'cpu', 'ostype', 'scsihw', 'description', 'tags', 'pool'],
   ...['onboot', 'start'],
 ] as const;
 
-/** Creates the guest that `metadata` describes, or only shows it. */
+/** Creates the VM that `metadata` describes. With `--dryrun`, only prints its config. */
 async function create(session: Session, parsed: ParsedArguments, metadata: ImportMetadata): Promise<number> {
   const { system } = session;
   const text = (name: string) => single(parsed, name);
@@ -179,7 +179,7 @@ const volumeCommand: LocalCommand = {
   run: importVolume,
 };
 
-/** `qm import-config` and `pct import-config`. */
+/** Creates the `qm import-config` or `pct import-config` command. */
 function configCommand(program: 'qm' | 'pct', kind: 'qemu' | 'lxc', folder: string): LocalCommand {
   const words = `${program} import-config`;
   const run = async (session: Session, parsed: ParsedArguments): Promise<number> => {

@@ -1,4 +1,7 @@
-/** What `pvecm add` asks before it joins a cluster: the password of the other node, and whether that is the right one. */
+/**
+ * Interactive prompts of `pvecm add`: the root password of the existing node, and confirmation of its
+ * certificate fingerprint.
+ */
 import { splitHostPort } from '@ryokan/api/host-port.ts';
 import type { ParamValues } from '../arguments.ts';
 import { LocalError } from '../errors.ts';
@@ -6,21 +9,25 @@ import { printable } from '../output/width.ts';
 import type { System } from '../system.ts';
 
 export interface HostCertificate {
-  /** SHA-256, as `AB:CD:…`. */
+  /** SHA-256 fingerprint in the form `AB:CD:…`. */
   readonly fingerprint: string;
-  /** An authority that this machine knows vouches for it. */
+  /** Whether the certificate is signed by a CA that this machine trusts. */
   readonly isTrusted: boolean;
 }
 
-/** Milliseconds until the host must have shown it. */
+/** Timeout for connecting and completing the TLS handshake. */
 const patience = 5000;
 
-/** The certificate of the API there; undefined when nothing answers, of which the join itself gives the reason. */
+/**
+ * Fetches the API certificate of a host. Returns undefined if the host is unreachable, and leaves it to the
+ * join request to report the error.
+ */
 export async function hostCertificate(hostname: string): Promise<HostCertificate | undefined> {
   const { connect } = await import('node:tls');
   const { address, port } = splitHostPort(hostname);
   return new Promise((resolve) => {
-    // Nothing is sent before a person or an authority knows it.
+    // Skipping verification is safe here because this connection only reads the certificate and sends no
+    // data.
     const socket = connect({ host: address, port, rejectUnauthorized: false });
     const end = (found?: HostCertificate) => {
       clearTimeout(timer);
@@ -35,7 +42,10 @@ export async function hostCertificate(hostname: string): Promise<HostCertificate
   });
 }
 
-/** As people know it from Proxmox VE. A join token replaces the password, and --fingerprint the second question. */
+/**
+ * Shows the same prompts as Proxmox VE. A join token skips the password prompt, and `--fingerprint` skips the
+ * certificate confirmation.
+ */
 export async function askForJoin(system: System, params: ParamValues): Promise<ParamValues> {
   const host = String(params.hostname);
   const answers: ParamValues = {};

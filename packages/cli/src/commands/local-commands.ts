@@ -1,4 +1,4 @@
-/** The commands written by hand, in one list for running, help and completion. */
+/** List of all hand-written commands, used for dispatch, help and completion. */
 import { release } from 'node:os';
 import { completionScript, shells } from '../completion-scripts.ts';
 import { ApiError, exitCode, UsageError } from '../errors.ts';
@@ -120,7 +120,7 @@ async function versionDetails(session: Session, version: Record<string, unknown>
   ]);
 }
 
-/** Of the storage plugins of Proxmox VE 9.2: installers of plugins ask for them. */
+/** Storage plugin API version of Proxmox VE 9.2. Plugin installers query it. */
 const pluginApi = { apiver: 15, apiage: 6 };
 
 const apiInfoCommand: LocalCommand = {
@@ -217,7 +217,9 @@ export const localCommands: readonly LocalCommand[] = [
   completionCommand,
 ];
 
-/** The first words of all commands: the names under which the program is called. */
+/**
+ * Returns the distinct first words of all commands. These are the names under which the CLI can be invoked.
+ */
 export function commandGroups(manifest: Pick<Session['manifest'], 'methods'>): string[] {
   const words = [
     ...manifest.methods.flatMap((method) => (method.command === undefined ? [] : [method.command])),

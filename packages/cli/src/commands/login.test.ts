@@ -3,7 +3,7 @@ import { loginOverNetwork } from './login.ts';
 
 interface Process {
   readonly parent: number;
-  /** Seconds after boot. */
+  /** Start time in seconds since boot. */
   readonly start: number;
   readonly name?: string;
   readonly title?: string;

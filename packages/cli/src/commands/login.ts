@@ -1,12 +1,16 @@
-/** Since when the login lasts in which this command line is used: one over a network shows only that the network worked then. */
+/**
+ * Determines when the remote login session of this CLI process began. A remote session only proves that the
+ * network worked at that time.
+ */
 import type { System } from '../system.ts';
 
-/** Clock ticks a second in /proc/<pid>/stat. */
+/** Clock ticks per second in /proc/<pid>/stat. */
 const ticksPerSecond = 100;
 
 /**
- * Seconds between the boot and the beginning of the SSH connection, or of the console in a browser, that the process `pid` was
- * started in. 0 where there is one that cannot be found any more, as in tmux; undefined at the node itself.
+ * Returns the start time, in seconds since boot, of the SSH connection or browser console in which process
+ * `pid` runs. Returns 0 if the session is remote but its connection can no longer be found, as in tmux.
+ * Returns undefined for a local login.
  */
 export function loginOverNetwork(
   readText: System['readText'],
@@ -17,7 +21,7 @@ export function loginOverNetwork(
     try {
       return readText(path) ?? '';
     } catch {
-      // Another user's, or one that ended in between.
+      // The process belongs to another user or has just exited.
       return '';
     }
   };
@@ -25,13 +29,14 @@ export function loginOverNetwork(
   let began: number | undefined;
   for (let current = pid; current > 1; ) {
     const stat = read(`/proc/${current}/stat`);
-    // The program's name may hold blanks and brackets.
+    // The process name can contain spaces and parentheses.
     const [, name = ''] = /\((.*)\)/s.exec(stat) ?? [];
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     const parent = Number(fields[1]);
     const startedAt = Number(fields[19]) / ticksPerSecond;
     if (parent === daemon && daemon > 0) return startedAt;
-    // The SSH server's process for a connection has others below it: the outermost is as old as the connection.
+    // sshd runs nested processes for each connection. The outermost one started when the connection was
+    // opened.
     if (/^sshd/.test(name) && !read(`/proc/${current}/cmdline`).includes('[listener]')) began = startedAt;
     else if (/(^|\0)SSH_CONNECTION=/.test(read(`/proc/${current}/environ`))) began ??= 0;
     current = parent;

@@ -1,4 +1,4 @@
-/** `qm monitor`: QEMU's human monitor, line by line. */
+/** `qm monitor` is a line-based client for the QEMU human monitor (HMP). */
 import { errorText, exitCode } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
 
@@ -14,7 +14,7 @@ export const monitorCommand: LocalCommand = {
     "Opens the QEMU monitor. Reads commands from the terminal or standard input; exit with 'quit' or Ctrl-D.",
   paramHelp: { vmid: { description: 'The unique ID of the guest.' } },
   run: async (session, parsed) => {
-    // Loaded here: other commands start sooner without it.
+    // Imported lazily, so that other commands start faster.
     const { createInterface } = await import('node:readline/promises');
     const { system } = session;
     const vmid = encodeURIComponent(single(parsed, 'vmid') ?? '');
@@ -33,7 +33,7 @@ export const monitorCommand: LocalCommand = {
     prompt();
     for await (const line of lines) {
       const command = line.trim();
-      // QEMU's own `quit` would end the guest: here it leaves, as people know it.
+      // QEMU's `quit` command would terminate the VM. As in Proxmox VE, it only exits the monitor here.
       if (command === 'quit' || command === 'q') break;
       if (command !== '') {
         try {

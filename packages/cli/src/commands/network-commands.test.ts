@@ -1,4 +1,4 @@
-/** `ryokan network apply`: who confirms, and how it ends. */
+/** Tests how `ryokan network apply` obtains confirmation and reports the outcome. */
 import { beforeEach, expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';
 import { networkStatus } from '../output/network-presenters.ts';

@@ -1,4 +1,7 @@
-/** `ryokan network apply`: confirmed by a key at the node itself, and else by a new login, which the change may prevent. */
+/**
+ * `ryokan network apply` applies network changes on a trial basis. On a local terminal, the user confirms
+ * with Enter. A remote user must confirm from a new login, which proves that the node is still reachable.
+ */
 import { exitCode, LocalError } from '../errors.ts';
 import type { LocalCommand } from '../local-command.ts';
 import { isRecord } from '../output/render.ts';
@@ -17,18 +20,21 @@ async function readTrial(session: Session, path: string): Promise<Trial | undefi
   return isRecord(trial) ? (trial as unknown as Trial) : undefined;
 }
 
-/** Seconds that the node may take to begin with the change. */
+/** Maximum time to wait for the node to start applying the change. */
 const startSeconds = 30;
 
 const isOver = ({ phase }: Trial): boolean => /^(kept|reverted|failed)$/.test(phase);
 
-/** The trial as soon as it waits for an answer. Throws LocalError when it has ended before. */
+/**
+ * Polls until the trial is waiting for confirmation, and returns it. Throws `LocalError` if the trial ends
+ * first or never starts.
+ */
 async function waitingTrial(session: Session, path: string): Promise<Trial> {
   let begun = false;
   for (let waited = 0; begun || waited < startSeconds; waited += 0.5) {
     const trial = await readTrial(session, path);
     if (trial?.phase === 'waiting') return trial;
-    // What an earlier change has left says nothing.
+    // Ignore a finished trial that is left over from an earlier change.
     begun ||= trial !== undefined && !isOver(trial);
     if (begun && trial && isOver(trial)) throw notKept('Not applied', trial);
     await session.system.sleep(500);
@@ -39,7 +45,7 @@ async function waitingTrial(session: Session, path: string): Promise<Trial> {
 const notKept = (what: string, { log }: Trial): LocalError =>
   new LocalError(`${what}: ${printable(log.slice(-2).join('; '))}`);
 
-/** Resolves when the trial was kept from elsewhere; throws LocalError when it was reverted. */
+/** Polls until another session confirms the trial. Throws `LocalError` if the change is reverted or fails. */
 async function keptElsewhere(session: Session, path: string): Promise<void> {
   for (;;) {
     const trial = await readTrial(session, path);

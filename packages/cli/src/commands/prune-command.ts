@@ -1,4 +1,4 @@
-/** `pvesm prune-backups`, with the options and the preview that scripts know. */
+/** Implements `pvesm prune-backups` with the same options and preview format as Proxmox VE. */
 import { exitCode } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
 import { isRecord, machineText } from '../output/render.ts';

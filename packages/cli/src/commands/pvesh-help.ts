@@ -1,4 +1,4 @@
-/** Help of `pvesh` and the usage of API paths. */
+/** Help text for `pvesh` and usage information for API paths. */
 import type { CommandSpec } from '../command.ts';
 import { UsageError } from '../errors.ts';
 import { commandHelp, type DescribedCommand, synopsis } from '../help.ts';
@@ -44,7 +44,10 @@ export interface UsageOptions {
   readonly columns: number | undefined;
 }
 
-/** Synopses of a path's methods, or with `verbose` everything they take. */
+/**
+ * Returns the synopsis of each method on a path. With `verbose`, returns the full help including all
+ * parameters.
+ */
 export function pveshUsage(
   session: Pick<Session, 'manifest'>,
   help: CliHelp,

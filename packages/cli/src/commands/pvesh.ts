@@ -1,4 +1,4 @@
-/** `pvesh`: any path of the API by hand. */
+/** `pvesh` calls any API path from the command line. */
 
 import { nearest } from '@ryokan/api/nearest.ts';
 import { type ParsedArguments, parseArguments, requireAll } from '../arguments.ts';
@@ -15,7 +15,10 @@ export type PveshVerb = keyof typeof pveshVerbs;
 
 export const isPveshVerb = (word: string): word is PveshVerb => Object.hasOwn(pveshVerbs, word);
 
-/** What a method on a concrete path takes as options: its parameters without those of the path. */
+/**
+ * Returns the command spec for a method on a concrete path. Its options are the method's parameters, except
+ * the path parameters.
+ */
 export function pathSpec(
   session: Pick<Session, 'manifest'>,
   word: string,
@@ -34,7 +37,7 @@ export function pathSpec(
   };
 }
 
-/** The method of a verb on a path; a clear error when there is none. */
+/** Returns the method for a verb and path. Throws `UsageError` with suggestions if there is none. */
 export function methodAt(session: Pick<Session, 'manifest'>, word: PveshVerb, path: string): PathMatch {
   const matches = methodsAt(session.manifest, path);
   const match = matches.find((one) => one.method.verb === pveshVerbs[word]);
@@ -48,7 +51,10 @@ export function methodAt(session: Pick<Session, 'manifest'>, word: PveshVerb, pa
   throw new UsageError(`no '${word}' on '${path}'; there is: ${others.join(', ')}`);
 }
 
-/** Templates of the same depth with this path's values in place of their parameters. */
+/**
+ * Returns candidates for path suggestions: all templates of the same depth, with placeholders filled in from
+ * `path`.
+ */
 function templatesNear(session: Pick<Session, 'manifest'>, path: string): string[] {
   const segments = pathSegments(path);
   const filled = session.manifest.methods
@@ -78,12 +84,12 @@ export async function runPvesh(
   requireAll(spec, parsed);
   const params = await readParams(session, spec, parsed);
   const { data } = await session.api.call(match.method.verb, encodedPath(session, match), params);
-  // Shown by its schema, never in the form of the command that the method also has.
+  // Render the result from its schema, ignoring the output format of the method's own CLI command.
   const { command: _command, columns: _columns, ...method } = match.method;
   return showAnswer(session, method, data, undefined, { ...params, ...match.values });
 }
 
-/** Parses the options after the path. */
+/** Parses the options that follow the path. */
 export function parsePvesh(
   session: Pick<Session, 'manifest'>,
   word: PveshVerb,
@@ -102,11 +108,14 @@ function encodedPath(session: Session, match: PathMatch): string {
 
 export interface Child {
   readonly name: string;
-  /** `Dr-cd`: directory, get, set, create, delete. */
+  /** Flags such as `Dr-cd`, in the order directory, get, set, create, delete. */
   readonly capabilities: string;
 }
 
-/** What stands below a path: fixed words from the registry, the rest from the API's own lists. */
+/**
+ * Lists the children of a path. Literal segments come from the registry, and placeholder values are fetched
+ * from the API.
+ */
 export async function childrenOf(session: Session, path: string, signal?: AbortSignal): Promise<Child[]> {
   const segments = pathSegments(path);
   const below = session.manifest.methods.filter((method) => isBelow(method, segments));
@@ -121,7 +130,7 @@ export async function childrenOf(session: Session, path: string, signal?: AbortS
     .map((name) => ({ name, capabilities: capabilities(session, [...segments, name]) }));
 }
 
-/** Does the method's template begin with these segments and go on? */
+/** Returns true if the method's path template is a descendant of `segments`. */
 function isBelow(method: CliMethod, segments: readonly string[]): boolean {
   const parts = pathSegments(method.path);
   return (
@@ -130,7 +139,7 @@ function isBelow(method: CliMethod, segments: readonly string[]): boolean {
   );
 }
 
-/** Names under which a list's rows carry the path parameter, beside the parameter's own name. */
+/** Alternative property names under which list entries contain the value of a path parameter. */
 const otherNames: Readonly<Record<string, readonly string[]>> = {
   volume: ['volid'],
   userid: ['userid'],
@@ -160,7 +169,7 @@ function capabilities(session: Session, segments: readonly string[]): string {
   return `${isFolder ? 'D' : '-'}${flag('GET', 'r')}${flag('PUT', 'w')}${flag('POST', 'c')}${flag('DELETE', 'd')}`;
 }
 
-/** `pvesh ls <path>`. */
+/** Runs `pvesh ls <path>`. */
 export async function runLs(session: Session, path: string): Promise<number> {
   const { system, output } = session;
   const known = methodsAt(session.manifest, path).length > 0;

@@ -1,4 +1,7 @@
-/** `pvesr list` and `status`, in the form that books and scripts know, and the switches of a job. */
+/**
+ * Implements `pvesr list`, `status`, `enable` and `disable`. The output uses the Proxmox VE format that
+ * scripts and guides rely on.
+ */
 import { exitCode } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
 import { isRecord, machineText } from '../output/render.ts';
@@ -9,7 +12,7 @@ const text = (value: unknown, otherwise = '-'): string =>
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-/** `2026-01-31_17:33:12` in local time; `-` for never. */
+/** Formats a timestamp in local time, such as `2026-01-31_17:33:12`. Returns `-` if it is unset or 0. */
 function time(seconds: unknown): string {
   if (!Number(seconds)) return '-';
   const date = new Date(Number(seconds) * 1000);
@@ -17,7 +20,7 @@ function time(seconds: unknown): string {
   return `${day}_${[date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(':')}`;
 }
 
-/** Columns of a fixed width: positive to the left, negative to the right. */
+/** Formats a row of fixed-width columns. A positive width aligns left, and a negative width aligns right. */
 const row = (widths: readonly number[], cells: readonly string[]): string =>
   `${cells
     .map((cell, index) => {

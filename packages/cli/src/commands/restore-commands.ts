@@ -1,4 +1,4 @@
-/** `qmrestore` and `pct restore`: guests made of their backups. */
+/** Implements `qmrestore` and `pct restore`, which restore guests from backups. */
 import { resolve } from 'node:path';
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode } from '../errors.ts';
@@ -30,7 +30,7 @@ const paramHelp = {
   bwlimit: { description: 'Limit in KiB/s.' },
 };
 
-/** A volume id as it is, a path from where the caller stands. */
+/** Returns a volume ID or `-` unchanged, and resolves a file path against the current directory. */
 const archiveOf = (text: string): string => (/^[^/]+:/.test(text) || text === '-' ? text : resolve(text));
 
 async function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'): Promise<number> {

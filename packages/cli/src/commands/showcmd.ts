@@ -1,4 +1,6 @@
-/** `qm showcmd`: the command line with which a start would run QEMU, to be read or pasted into a shell. */
+/**
+ * `qm showcmd` prints the QEMU command line for the next start, quoted so that it can be pasted into a shell.
+ */
 import { exitCode } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
 

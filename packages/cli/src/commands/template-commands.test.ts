@@ -1,4 +1,4 @@
-/** `pveam` against an HTTP server on a real Unix socket. */
+/** Tests `pveam` against an HTTP server on a real Unix socket. */
 import { expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';
 import { runTest } from '../test-support.ts';

@@ -1,4 +1,7 @@
-/** `pveam` and `ryokan template build`: templates of containers, beside `pveam update` and `pveam download`, which are single calls. */
+/**
+ * Hand-written container template commands: `pveam` subcommands and `ryokan template build`. `pveam update`
+ * and `pveam download` are not here because they map directly to API methods.
+ */
 import { exitCode, UsageError } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
 import { isRecord, machineText, tableStyle } from '../output/render.ts';
@@ -10,7 +13,10 @@ const sections = ['mail', 'oci', 'system', 'turnkeylinux'] as const;
 const buildOptions = ['suite', 'arch', 'mirror', 'filename'] as const;
 const nodePath = (session: Session): string => `/nodes/${encodeURIComponent(session.localNode)}`;
 
-/** Rows as JSON or YAML when that was asked for, else as lines that scripts cut apart; without titles they have none. */
+/**
+ * Prints rows as JSON or YAML if requested, and otherwise as unwrapped columns that scripts can parse. The
+ * header is omitted if all titles are empty.
+ */
 async function show(
   session: Session,
   rows: readonly Record<string, unknown>[],
@@ -94,7 +100,7 @@ const remove: LocalCommand = {
   },
 };
 
-/** `ryokan template build debian`: on this node, into the storage `local` unless another is named. */
+/** `ryokan template build debian` builds a template on the local node. The storage defaults to `local`. */
 const build: LocalCommand = {
   spec: {
     words: 'ryokan template build',

@@ -1,4 +1,4 @@
-/** `qm terminal`: the keyboard and screen of this terminal on a serial port of the guest. */
+/** `qm terminal` connects the current terminal to a serial port of a VM. */
 import type { Socket } from 'node:net';
 import { exitCode, LocalError, UsageError } from '../errors.ts';
 import { type LocalCommand, single } from '../local-command.ts';
@@ -42,7 +42,7 @@ export const terminalCommand: LocalCommand = {
   },
 };
 
-/** The byte of `^O` or of a single character. */
+/** Returns the byte value of an escape key, given in caret notation such as `^O` or as a single character. */
 export function escapeCode(text: string): number {
   const control = /^\^([@-_a-z])$/.exec(text)?.[1];
   if (control) return control.toUpperCase().charCodeAt(0) - 64;
@@ -69,10 +69,13 @@ async function openSocket(path: string, vmid: string, iface: string): Promise<So
   });
 }
 
-/** Signals that would leave the terminal in raw mode. */
+/** Signals that must be handled, because they would otherwise leave the terminal in raw mode. */
 const endings = ['SIGTERM', 'SIGHUP', 'SIGINT', 'SIGQUIT'] as const;
 
-/** Resolves when the escape key was pressed, the guest has gone, or a signal came; the terminal is as before then. */
+/**
+ * Relays data between the terminal and the socket until the escape key is pressed, the guest disconnects or a
+ * signal arrives. Restores the terminal mode before resolving.
+ */
 function bridge(socket: Socket, escapeKey: number): Promise<void> {
   const { stdin, stdout } = process;
   const wasRaw = stdin.isTTY ? stdin.isRaw : false;

@@ -1,4 +1,4 @@
-/** Text output of what somebody may do, and why. */
+/** Formats the effective permissions of a user or token, and the reasons for them, as text. */
 import type { Presenter, Shown } from './presenters.ts';
 import { isRecord, tableStyle } from './render.ts';
 import { type Column, table } from './table.ts';
@@ -12,7 +12,7 @@ const word = (value: unknown): string =>
   printable(value === undefined || value === null ? '' : String(value));
 const isSet = (value: unknown): boolean => Number(value ?? 0) === 1;
 
-/** Privileges by path; `(*)` marks those that hold below the path too. */
+/** Prints privileges by path. `(*)` marks privileges that propagate to child paths. */
 export const permissionTable: Presenter<Pick<Shown, 'session'>> = (data, { session }) => {
   if (!isRecord(data)) return undefined;
   const rows = Object.keys(data)
@@ -28,7 +28,10 @@ export const permissionTable: Presenter<Pick<Shown, 'session'>> = (data, { sessi
   return `${lines}Permissions marked with '(*)' have the 'propagate' flag set.\n`;
 };
 
-/** The answer, why, the rules that were considered, and what would help. */
+/**
+ * Prints whether a privilege is granted, the reason, the ACL rules that were considered, and commands that
+ * would grant it.
+ */
 export const explanation: Presenter<Pick<Shown, 'session'>> = (data, { session }) => {
   if (!isRecord(data)) return undefined;
   const verdict = isSet(data.granted) ? 'has' : 'does not have';
@@ -57,7 +60,7 @@ const ruleCells = (rule: Row): string[] => [
   word(rule.effect),
 ];
 
-/** A command that can be typed as it stands. */
+/** Formats a suggested ACL change as a command that can be run as is. */
 function needLine(need: Row): string {
   const [first = '', ...others] = namesOf(need.roles);
   const roles = [first, ...namesOf(need.keep)].join(',');

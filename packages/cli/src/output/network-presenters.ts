@@ -7,7 +7,7 @@ const word = (value: unknown): string =>
   printable(value === undefined || value === null ? '' : String(value));
 const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
 
-/** What would change, what is wrong with it, and how far a trial has come. */
+/** Prints the pending changes, their validation problems and the state of the current trial. */
 export const networkStatus: Presenter = (data) => {
   if (!isRecord(data)) return undefined;
   if (isRecord(data.reason)) return `${word(data.reason.text)}\n`;

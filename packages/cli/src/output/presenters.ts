@@ -1,6 +1,6 @@
 /**
- * Text output of commands whose form people and scripts know: columns, units and words as `qm`, `pct` and `pvesm` have had
- * them. Everything else is shown by its schema (render.ts).
+ * Text formatters for commands whose output must match `qm`, `pct` and `pvesm` of Proxmox VE in columns,
+ * units and wording. All other results are rendered from their schema (render.ts).
  */
 
 import type { ParamValues } from '../arguments.ts';
@@ -18,7 +18,7 @@ export interface Shown {
   readonly method: CliMethod;
 }
 
-/** Undefined: show it in the general way. */
+/** Formats a result as text. Returns undefined to fall back to the generic renderer. */
 export type Presenter<S = Shown> = (data: unknown, shown: S) => string | undefined;
 
 type Row = Readonly<Record<string, unknown>>;
@@ -39,7 +39,7 @@ const plainList =
     if (data.length === 0) return '';
     const rows = data.filter(isRecord).sort((a, b) => compare(sortBy(a), sortBy(b)));
     const cells = rows.map((row) => columns.map((column) => column.value(row)));
-    // Never wrapped: these lines are cut apart by scripts.
+    // Never wrap these lines, because scripts parse them.
     return table(columns, cells, { ...tableStyle(session.output), width: undefined });
   };
 
@@ -91,14 +91,17 @@ const volumeColumns: readonly ListColumn[] = [
   { title: 'VMID', align: 'right', value: (row) => text(row.vmid) },
 ];
 
-/** The configuration as `key: value`, sorted; the digest is for programs. */
+/** Prints a config as sorted `key: value` lines. The digest is omitted because only programs need it. */
 const configLines: Presenter = (data) => {
   if (!isRecord(data)) return undefined;
   const names = Object.keys(data).filter((name) => name !== 'digest');
   return keyValueLines(names.sort().map((name) => [name, cell(data[name], undefined, false)] as const));
 };
 
-/** `cur`, `new` and `del` lines; a value that is replaced has both. `why` says what keeps the running guest from taking it. */
+/**
+ * Prints `cur`, `new` and `del` lines. A changed value has both a `cur` and a `new` line. A `why` line
+ * explains why the change could not be applied to the running guest.
+ */
 const pendingLines: Presenter = (data) => {
   if (!Array.isArray(data)) return undefined;
   const lines: string[] = [];
@@ -121,7 +124,10 @@ const guestStatus: Presenter = (data, { session, method }) => {
   return `status: ${text(data.status)}\n`;
 };
 
-/** Snapshots below the one that they go on from, the oldest first; `current` is where the guest stands. */
+/**
+ * Prints snapshots as a tree, with children indented below their parent and oldest first. `current` is the
+ * present state of the guest.
+ */
 const snapshotTree: Presenter = (data) => {
   if (!Array.isArray(data)) return undefined;
   const rows = data.filter(isRecord);
@@ -144,9 +150,12 @@ const snapshotTree: Presenter = (data) => {
 const snapshotAge = (row: Row): number =>
   row.snaptime === undefined ? Number.MAX_VALUE : count(row.snaptime);
 
-/** `2026-11-22 05:11:00` in the time of this machine; empty for the present state, which has none. */
+/**
+ * Formats a timestamp in local time, such as `2026-11-22 05:11:00`. Returns '' for the `current` entry, which
+ * has no timestamp.
+ */
 function localTime(seconds: unknown): string {
-  // Swedish writes dates and times in the form of ISO 8601.
+  // The Swedish locale formats dates and times in ISO 8601 style.
   return seconds === undefined ? '' : new Date(count(seconds) * 1000).toLocaleString('sv-SE');
 }
 
@@ -158,7 +167,7 @@ const logLines: Presenter = (data) =>
         .join('')
     : undefined;
 
-/** Answers of the guest agent: what stands in `result`, as the agent gave it; nothing where there is nothing to say. */
+/** Prints the `result` field of a guest agent response as JSON, or nothing if the result is empty. */
 const agentAnswer: Presenter = (data) => {
   if (!isRecord(data) || !('result' in data)) return undefined;
   const { result } = data;
@@ -166,7 +175,7 @@ const agentAnswer: Presenter = (data) => {
   return isEmpty ? '' : `${JSON.stringify(result, null, 3)}\n`;
 };
 
-/** What a scan found, a line each, without a heading: scripts read the first word. */
+/** Prints one line per scan result. There is no header, because scripts read the first word of each line. */
 const scanLines =
   (...keys: readonly string[]): Presenter =>
   (data) => {
@@ -178,7 +187,10 @@ const scanLines =
       .join('');
   };
 
-/** Entries of a configuration as its file has them, by the ID in `key`: a head, then indented lines `key value`. */
+/**
+ * Prints entries in section config format: a header built from the ID in `key`, followed by indented
+ * `key value` lines.
+ */
 const sectionLines =
   (key: string, head: (id: string) => string): Presenter =>
   (data) => {
@@ -225,7 +237,7 @@ const known: Readonly<Record<string, Presenter>> = {
   'pveum why': explanation,
 };
 
-/** The form of a command's result; the commands of the guest agent share one. */
+/** Returns the presenter for a command, if it has one. All guest agent commands share the same presenter. */
 export function presenterOf(command: string): Presenter | undefined {
   if (Object.hasOwn(known, command)) return known[command];
   return command.startsWith('qm agent ') ? agentAnswer : undefined;

@@ -1,4 +1,4 @@
-/** Values and results as text: JSON, YAML, tables, `key: value` lines. */
+/** Renders values and results as JSON, YAML, tables or `key: value` lines. */
 import type { CommonOption } from '../command.ts';
 import { UsageError } from '../errors.ts';
 import type { ResultField, ResultShape } from '../manifest.ts';
@@ -14,16 +14,19 @@ export interface OutputOptions {
   readonly human: boolean;
   readonly quiet: boolean;
   readonly verbose: boolean;
-  /** Rows of a list at most. */
+  /** Maximum number of rows in a list. */
   readonly limit?: number;
   readonly unicode: boolean;
-  /** Columns of the terminal; undefined when output is no terminal. */
+  /** Terminal width in columns. Undefined if stdout is not a terminal. */
   readonly width?: number;
 }
 
 const formats: readonly string[] = ['text', 'json', 'json-pretty', 'yaml'];
 
-/** Reads the common options; `borderByDefault` says whether this command's tables have lines. */
+/**
+ * Derives the output settings from the common options. `borderByDefault` controls whether tables have borders
+ * unless `--noborder` is given.
+ */
 export function outputOptions(
   given: Partial<Record<CommonOption, string>>,
   terminal: { readonly unicode: boolean; readonly columns: number | undefined },
@@ -49,7 +52,7 @@ export function outputOptions(
   };
 }
 
-/** Fields whose name alone says how people want to read them, everywhere in the API. */
+/** Default renderers for field names that have the same meaning throughout the API. */
 const wellKnown: Readonly<Record<string, string>> = {
   uptime: 'duration',
   starttime: 'timestamp',
@@ -59,7 +62,7 @@ const wellKnown: Readonly<Record<string, string>> = {
   size: 'bytes',
 };
 
-/** One value for a cell. Lists and objects become JSON on one line. */
+/** Formats a value for a table cell. Arrays and objects become single-line JSON. */
 export function cell(value: unknown, field: ResultField | undefined, human: boolean): string {
   if (value === undefined || value === null) return '';
   if (typeof value === 'object') return JSON.stringify(value);
@@ -84,7 +87,7 @@ function number(value: number, renderer: string | undefined): string {
   }
 }
 
-/** `1.50 GiB`. */
+/** Formats a byte count, such as `1.50 GiB`. */
 export function bytes(value: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
   let unit = 0;
@@ -96,7 +99,7 @@ export function bytes(value: number): string {
   return unit === 0 ? `${value} B` : `${scaled.toFixed(2)} ${units[unit]}`;
 }
 
-/** Seconds since the epoch as local time, `2026-01-31 09:05:00`. */
+/** Formats seconds since the epoch as local time, such as `2026-01-31 09:05:00`. */
 export function timestamp(seconds: number): string {
   const date = new Date(seconds * 1000);
   const two = (part: number) => String(part).padStart(2, '0');
@@ -104,7 +107,7 @@ export function timestamp(seconds: number): string {
   return `${day} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
 }
 
-/** `3d 4h 5m 6s`, without leading parts that are zero. */
+/** Formats a duration, such as `3d 4h 5m 6s`. Leading units that are zero are omitted. */
 export function duration(seconds: number): string {
   const whole = Math.floor(seconds);
   const parts: [number, string][] = [
@@ -119,7 +122,7 @@ export function duration(seconds: number): string {
     .join(' ');
 }
 
-/** A result in one of the machine formats; undefined for text. */
+/** Serializes a result as JSON or YAML. Returns undefined if the format is `text`. */
 export async function machineText(
   data: unknown,
   format: OutputFormat,
@@ -131,7 +134,7 @@ export async function machineText(
   return undefined;
 }
 
-/** Any result as text, by its shape. `columns` limits and orders a list's columns. */
+/** Renders a result as text according to its shape. `columns` selects and orders the columns of a list. */
 export function resultText(
   data: unknown,
   shape: ResultShape,
@@ -177,7 +180,10 @@ export const isRecord = (value: unknown): value is Record<string, unknown> =>
 const fieldOf = (shape: ResultShape, name: string): ResultField =>
   shape.fields?.find((field) => field.name === name) ?? { name };
 
-/** Declared columns that at least one row has, then what rows have beyond. */
+/**
+ * Returns `wanted` if given. Otherwise returns the declared columns that occur in at least one row, followed
+ * by any undeclared columns.
+ */
 function columnNames(
   rows: readonly Record<string, unknown>[],
   shape: ResultShape,
@@ -190,7 +196,7 @@ function columnNames(
   return [...declared, ...others];
 }
 
-/** With lines: a table of keys and values; plain: `key: value`. */
+/** Renders an object as a key-value table, or as `key: value` lines if borders are off. */
 function objectText(data: Record<string, unknown>, shape: ResultShape, options: OutputOptions): string {
   const names = Object.keys(data).sort();
   const rows = names.map((name) => [name, cell(data[name], fieldOf(shape, name), options.human)] as const);
@@ -198,7 +204,7 @@ function objectText(data: Record<string, unknown>, shape: ResultShape, options: 
   return table([{ title: 'key' }, { title: 'value' }], rows, tableStyle(options));
 }
 
-/** `key: value` lines; a value of several lines is one line with %0A between, as in configuration files. */
+/** Formats `key: value` lines. Newlines in a value are encoded as %0A, as in config files. */
 export function keyValueLines(rows: readonly (readonly [string, string])[]): string {
   return rows.map(([key, value]) => `${key}: ${printable(value.replaceAll('\n', '%0A'))}\n`).join('');
 }

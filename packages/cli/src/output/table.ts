@@ -1,4 +1,4 @@
-/** Text tables: with lines, or plain columns set apart by blanks. */
+/** Renders text tables, either with borders or as columns separated by spaces. */
 import { chunks, pad, printable, textWidth } from './width.ts';
 
 export interface Column {
@@ -7,12 +7,12 @@ export interface Column {
 }
 
 export interface TableStyle {
-  /** Lines around cells. */
+  /** Whether to draw borders around cells. */
   readonly border: boolean;
   readonly header: boolean;
-  /** Line-drawing characters instead of `+-|`. */
+  /** Whether to use box-drawing characters instead of `+-|`. */
   readonly unicode: boolean;
-  /** Columns of the terminal: cells are wrapped to fit. Undefined: as wide as it gets. */
+  /** Maximum table width in columns. Cells are wrapped to fit. Undefined means no limit. */
   readonly width?: number | undefined;
 }
 
@@ -22,7 +22,7 @@ interface Lines {
   readonly top: readonly [string, string, string];
   readonly middle: readonly [string, string, string];
   readonly bottom: readonly [string, string, string];
-  /** Under the header. */
+  /** Characters of the separator below the header. */
   readonly head: readonly [string, string, string];
   readonly headLine: string;
 }
@@ -49,7 +49,7 @@ const asciiLines: Lines = {
 
 const narrowest = 8;
 
-/** The table as text, a line end after each line. */
+/** Renders a table. Every line ends with a newline. */
 export function table(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
@@ -71,7 +71,7 @@ export function table(
 const cellLines = (text: string): string[] => printable(text).split('\n');
 const widest = (lines: readonly string[]): number => Math.max(0, ...lines.map(textWidth));
 
-/** Takes from the widest columns until the table fits; never below `narrowest`. */
+/** Narrows the widest columns until the table fits, but never below `minColumnWidth`. */
 function shrink(widths: number[], limit: number, border: boolean): void {
   const between = border ? 3 * widths.length + 1 : 2 * (widths.length - 1);
   let excess = widths.reduce((sum, width) => sum + width, between) - limit;
@@ -83,7 +83,7 @@ function shrink(widths: number[], limit: number, border: boolean): void {
   }
 }
 
-/** A row of cells as lines of the terminal, each cell cut to its column. */
+/** Splits a row into terminal lines, wrapping and padding each cell to its column width. */
 function rowLines(
   columns: readonly Column[],
   row: readonly (readonly string[])[],

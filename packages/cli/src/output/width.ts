@@ -1,12 +1,15 @@
-/** How many columns a text takes on a terminal (Unicode TR11: East Asian wide and fullwidth characters take two). */
+/**
+ * Measures the display width of text in terminal columns. East Asian wide and fullwidth characters take two
+ * columns (Unicode TR11).
+ */
 
 const wide =
   /[\u1100-\u115f\u2329\u232a\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{16fe0}-\u{18dff}\u{1aff0}-\u{1b2ff}\u{1f200}-\u{1f2ff}\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}/u;
-/** Combining marks, joiners, variation selectors: drawn onto the character before. */
+/** Zero-width characters: combining marks, joiners and variation selectors. */
 const zero = /[\p{Mn}\p{Me}\p{Cf}\u1160-\u11ff]/u;
 const plainAscii = /^[\x20-\x7e]*$/;
 
-/** Columns of one character. */
+/** Returns the width of one character in terminal columns. */
 export function charWidth(char: string): number {
   if (zero.test(char)) return 0;
   return wide.test(char) ? 2 : 1;
@@ -19,13 +22,13 @@ export function textWidth(text: string): number {
   return width;
 }
 
-/** Fills with blanks up to `width` columns. */
+/** Pads `text` with spaces to `width` columns. */
 export function pad(text: string, width: number, align: 'left' | 'right' = 'left'): string {
   const blanks = ' '.repeat(Math.max(0, width - textWidth(text)));
   return align === 'left' ? text + blanks : blanks + text;
 }
 
-/** Cuts into pieces of at most `width` columns (at least one character each). */
+/** Splits `text` into pieces of at most `width` columns. Each piece has at least one character. */
 export function chunks(text: string, width: number): string[] {
   if (textWidth(text) <= width) return [text];
   const pieces: string[] = [];
@@ -45,7 +48,7 @@ export function chunks(text: string, width: number): string[] {
   return pieces;
 }
 
-/** Wraps at blanks; words longer than a line are cut. Keeps line ends of the text. */
+/** Wraps text at spaces and splits words that are longer than a line. Existing line breaks are preserved. */
 export function wrap(text: string, width: number): string[] {
   return text.split('\n').flatMap((paragraph) => wrapParagraph(paragraph, Math.max(1, width)));
 }
@@ -68,7 +71,10 @@ function wrapParagraph(paragraph: string, width: number): string[] {
   return lines;
 }
 
-/** Makes control characters visible (`^[`), so that a name or a log line cannot steer the terminal. */
+/**
+ * Replaces control characters with caret notation (`^[`), so that names and log lines cannot inject terminal
+ * escape sequences.
+ */
 export function printable(text: string): string {
   if (plainAscii.test(text)) return text;
   return text.replace(/[^\P{Cc}\t\n]/gu, (char) => {

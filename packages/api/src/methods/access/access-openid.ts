@@ -1,4 +1,4 @@
-/** Logins by a provider of OpenID Connect. */
+/** API methods for logging in through an OpenID Connect provider. */
 import { defineMethod } from '../../method.ts';
 import { RealmId } from '../../schema/realm-options.ts';
 import { Bit, Subdirs, Type } from '../../schema/types.ts';

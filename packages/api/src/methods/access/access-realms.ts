@@ -1,4 +1,4 @@
-/** Realms: where users' passwords are checked, and what is taken over from directories. */
+/** API methods for realms, which define where users are authenticated and what is synced from directories. */
 import { defineMethod } from '../../method.ts';
 import {
   fixedRealmFields,

@@ -1,4 +1,4 @@
-/** Groups, roles and the access control list. */
+/** API methods for groups, roles and the access control list. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Format, Null, Type } from '../../schema/types.ts';
 

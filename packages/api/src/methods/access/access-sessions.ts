@@ -1,4 +1,7 @@
-/** Sessions: logins that go on, of oneself and, for those who look after users, of others. Not in the public API. */
+/**
+ * API methods for the caller's active sessions and those of the users that the caller manages. Not part of
+ * the public API.
+ */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Null, Type } from '../../schema/types.ts';
 

@@ -1,10 +1,10 @@
-/** Second factors: TOTP, security keys (WebAuthn) and recovery keys. */
+/** API methods for second factors, which are TOTP, security keys (WebAuthn) and recovery keys. */
 import { defineMethod, type Permission } from '../../method.ts';
 import { Bit, Enum, Format, Null, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
-/** u2f and yubico are kinds of the public API that cannot be added here. */
+/** u2f and yubico exist in the public API, but factors of these types cannot be added in Ryokan. */
 const factorTypes = ['totp', 'u2f', 'webauthn', 'recovery', 'yubico'] as const;
 
 const userId = () => Format('pve-userid', { maxLength: 64, description: 'Full user ID, name@realm.' });

@@ -1,4 +1,4 @@
-/** Users and their API tokens. */
+/** API methods for users and their API tokens. */
 import { defineMethod, type Permission } from '../../method.ts';
 import { Bit, Format, Null, Type } from '../../schema/types.ts';
 
@@ -14,7 +14,7 @@ const expire = () =>
   Type.Integer({ minimum: 0, description: 'Expiration date in seconds since the epoch. 0: never.' });
 const groupList = () => Format('pve-groupid-list', { description: 'Groups.' });
 
-/** What can be set on a user, on creation and later. */
+/** User properties accepted by both create and update. */
 const settings = {
   enable: Optional(
     Type.Boolean({ default: true, description: 'Off: neither the user nor their API tokens can log in.' }),
@@ -33,7 +33,7 @@ const settings = {
   groups: Optional(groupList()),
 };
 
-/** The same in results. */
+/** User properties as returned in results. */
 const UserInfo = {
   enable: Optional(Bit()),
   expire: Optional(Type.Integer()),

@@ -1,10 +1,13 @@
-/** Why somebody may or may not: the access rules behind one privilege, and everybody who has rights on a path. */
+/**
+ * API methods that explain permissions. They list the ACL rules that grant or deny a privilege, and the users
+ * who have privileges on a path.
+ */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Format, Texts, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
-/** What became of a rule; the documentation of the API's extensions has them in words. */
+/** Possible effects of a rule. They are explained in the documentation of the API extensions. */
 const ruleEffects = ['applies', 'denies', 'cancelled', 'replaced', 'hidden', 'not-propagated'] as const;
 
 const ruleFields = {

@@ -1,4 +1,7 @@
-/** Logging in, effective permissions. Realms, users, groups, roles and rules stand in the files beside. */
+/**
+ * API methods for login and effective permissions. Realms, users, groups, roles and ACL rules are in the
+ * neighboring files.
+ */
 import { defineMethod } from '../../method.ts';
 import { RealmId } from '../../schema/realm-options.ts';
 import { Bit, Format, Null, Subdirs, Type } from '../../schema/types.ts';

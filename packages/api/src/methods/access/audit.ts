@@ -1,4 +1,7 @@
-/** The audit log: who did what, from where, with which result. Not in the public API. */
+/**
+ * API methods for the audit log, which records who did what, from where and with what result. Not part of the
+ * public API.
+ */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Null, Texts, Type } from '../../schema/types.ts';
 

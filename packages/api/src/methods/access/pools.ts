@@ -1,4 +1,7 @@
-/** Pools: guests and storages under one name, so that rights can be given on all of them at once. */
+/**
+ * API methods for pools, which group guests and storages so that permissions can be granted on all of them at
+ * once.
+ */
 import { defineMethod } from '../../method.ts';
 import { Enum, Format, Null, Type } from '../../schema/types.ts';
 
@@ -9,7 +12,9 @@ const poolId = () =>
 const comment = () => Optional(Type.String({ description: 'Comment.' }));
 const memberType = { enum: ['qemu', 'lxc', 'storage'] as const, description: 'Only members of this type.' };
 
-/** A guest has `vmid`, a storage `storage`; the other fields are those of /cluster/resources. */
+/**
+ * A guest member has `vmid`, and a storage member has `storage`. The other fields match /cluster/resources.
+ */
 const Members = Type.Array(
   Type.Object(
     {

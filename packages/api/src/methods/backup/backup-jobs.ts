@@ -1,6 +1,6 @@
-/** Backup jobs, and what they leave out. */
+/** API methods for backup jobs and for finding the guests and disks that they do not cover. */
 import { defineMethod } from '../../method.ts';
-// The format of schedules.
+// Registers the calendar event format used by schedules.
 import '../../schema/calendar-event.ts';
 import { backupOptions } from '../../schema/backup-options.ts';
 import { Bit, Enum, Format, Null, Type, Vmid } from '../../schema/types.ts';

@@ -1,4 +1,7 @@
-/** Proof that backups restore: boot tests, and what is known of the backups of each guest. */
+/**
+ * API methods for verifying that backups can be restored, including boot tests and the backup status of each
+ * guest.
+ */
 import { defineMethod } from '../../method.ts';
 import { Enum, Format, Node, StorageId, Texts, Type, Vmid } from '../../schema/types.ts';
 import { streamAddress } from '../storage/storage-streams.ts';

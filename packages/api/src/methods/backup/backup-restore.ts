@@ -1,4 +1,7 @@
-/** Parts of a backup that go back into a guest that is there. Whole guests: qemu.create and lxc.create. */
+/**
+ * API methods that restore parts of a backup into an existing guest. Whole guests are restored with
+ * qemu.create and lxc.create.
+ */
 import { defineMethod } from '../../method.ts';
 import { Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 

@@ -1,4 +1,4 @@
-/** Backups of guests: single runs, what is in a backup, what retention removes. Jobs: backup-jobs.ts. */
+/** API methods for running, inspecting and pruning guest backups. See backup-jobs.ts for scheduled jobs. */
 import { defineMethod } from '../../method.ts';
 import { backupOptions } from '../../schema/backup-options.ts';
 import { PropertyString } from '../../schema/property-string.ts';

@@ -1,4 +1,4 @@
-/** Single files in backups: to look around, and to save. */
+/** API methods for browsing and downloading individual files in a backup. */
 import { defineMethod } from '../../method.ts';
 import { Node, StorageId, Type } from '../../schema/types.ts';
 

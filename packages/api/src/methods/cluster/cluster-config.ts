@@ -1,4 +1,4 @@
-/** Founding, joining and leaving a cluster. */
+/** API methods for creating, joining and leaving a cluster. */
 import { defineMethod } from '../../method.ts';
 import { PropertyString } from '../../schema/property-string.ts';
 import { Bit, Enum, Format, Node, Null, Subdirs, Type } from '../../schema/types.ts';
@@ -124,7 +124,7 @@ export const clusterJoinInfo = defineMethod({
   permission: { perm: '/', privs: ['Sys.Audit'] },
 });
 
-/** A node of the cluster, and what lets the new one in there. */
+/** Parameters that identify an existing cluster node and authenticate the joining node to it. */
 const joinTarget = {
   hostname: Type.String({
     description: 'Host name or address of a cluster node, followed by :PORT if its port is not 8006.',

@@ -1,4 +1,4 @@
-/** Health of the cluster's configuration store, and its restore. */
+/** API methods for the health and restore of the cluster's config store. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Node, Null, Type } from '../../schema/types.ts';
 

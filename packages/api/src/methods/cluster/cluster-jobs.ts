@@ -1,6 +1,6 @@
-/** Jobs that run at set times: syncs of realms, and what a schedule means. */
+/** API methods for scheduled realm sync jobs and for evaluating a schedule. */
 import { defineMethod } from '../../method.ts';
-// The format of schedules.
+// Registers the calendar event format used by schedules.
 import '../../schema/calendar-event.ts';
 import { RealmId, syncFields, syncsRealm } from '../../schema/realm-options.ts';
 import { Bit, Enum, Format, Null, Subdirs, Type } from '../../schema/types.ts';

@@ -1,4 +1,7 @@
-/** Resource mappings: names of the cluster for PCI devices, USB devices and directories of its nodes. */
+/**
+ * API methods for resource mappings, which give cluster-wide names to PCI devices, USB devices and
+ * directories on the nodes.
+ */
 import { defineMethod } from '../../method.ts';
 import { DirMapEntry, PciMapEntry, UsbMapEntry } from '../../schema/mapping.ts';
 import { Bit, Digest, Enum, Format, Null, Texts, type TSchema, Type } from '../../schema/types.ts';
@@ -54,7 +57,7 @@ export const mappingIndex = defineMethod({
 });
 
 function list<const K extends Kind, const P extends 'checks' | 'error'>(kind: K, problems: P) {
-  // TypeScript forgets the name of a computed key.
+  // The cast is needed because TypeScript widens a computed key to `string`.
   const found = { [problems]: checks } as Record<P, typeof checks>;
   return defineMethod({
     id: `cluster.mapping.${kind}.list`,

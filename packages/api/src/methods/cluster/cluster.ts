@@ -1,4 +1,4 @@
-/** Datacenter-wide operations: version, resources, tasks, next free id, options, live events. */
+/** Datacenter-wide API methods for the version, resources, tasks, next free VMID, options and live events. */
 import { defineMethod } from '../../method.ts';
 import { clusterOptionFields, guestOptionFields } from '../../schema/cluster-options.ts';
 import { keyboards } from '../../schema/qemu-config.ts';
@@ -159,7 +159,7 @@ export const clusterStatus = defineMethod({
   permission: { perm: '/', privs: ['Sys.Audit'] },
 });
 
-/** Those of the public API; the Web UI has English and Japanese. */
+/** Languages that the public API accepts. The Web UI supports only English and Japanese. */
 const languages =
   'ar ca da de en es eu fa fr hr he it ja ka kr nb nl nn pl pt_BR ru sl sv tr ukr zh_CN zh_TW'.split(' ');
 

@@ -1,4 +1,4 @@
-/** Who is told of events: targets (email), and matchers that choose the targets of an event. */
+/** API methods for notification targets (email) and for the matchers that route events to them. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Digest, Enum, Format, Null, type TObject, Type } from '../../schema/types.ts';
 
@@ -7,7 +7,7 @@ const place = '/mapping/notifications';
 const audits = { perm: place, privs: ['Mapping.Audit', 'Mapping.Modify'], any: true } as const;
 const uses = { perm: place, privs: ['Mapping.Audit', 'Mapping.Modify', 'Mapping.Use'], any: true } as const;
 const modifies = { perm: place, privs: ['Mapping.Modify'] } as const;
-/** Who names a server lets the node connect to it. */
+/** Configuring a server makes the node connect to it, so it requires additional privileges. */
 const connects = {
   and: [
     modifies,
@@ -83,7 +83,7 @@ const matcherOptions = {
 
 const origin = { origin: Enum(['user-created', 'builtin', 'modified-builtin']) };
 
-/** Answers have 0 and 1 where parameters have true and false. */
+/** Responses use 0 and 1 where parameters use booleans. */
 const row = { name: Type.String(), comment: Optional(Type.String()), disable: Optional(Bit()) };
 const answer = { additionalProperties: true };
 

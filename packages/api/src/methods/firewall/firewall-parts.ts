@@ -1,4 +1,4 @@
-/** Records of firewall operations, the same for each level: datacenter, node, guest. */
+/** Builders for the firewall API methods, which are the same at the datacenter, node and guest levels. */
 import { defineMethod, type Method, type Permission } from '../../method.ts';
 import {
   alias,
@@ -32,7 +32,7 @@ import {
 const Optional = Type.Optional;
 export const digest = Optional(Digest());
 
-/** One level: what stands in front of its paths, and who may look and change. */
+/** A firewall level, with its path prefix and the permissions for reading and changing it. */
 export interface Level<P extends TProperties> {
   readonly id: string;
   readonly base: string;
@@ -42,13 +42,13 @@ export interface Level<P extends TProperties> {
   readonly proxyTo?: 'node';
 }
 
-/** A record whose parameters are those of its level and others. */
+/** A method that takes the parameters of its level in addition to its own. */
 type LevelMethod<P extends TProperties, E extends TProperties, R extends TSchema> = Omit<
   Method<TObject, R>,
   'params'
 > & { readonly params: TObject<P & E> };
 
-/** A record of one level: with the level's own parameters and `others`. */
+/** Defines a method on a level, with the level's parameters plus `others`. */
 function define<P extends TProperties, E extends TProperties, R extends TSchema>(
   level: Level<P>,
   others: E,
@@ -74,7 +74,10 @@ export function index<P extends TProperties>(level: Level<P>) {
   );
 }
 
-/** `list` differs in its path only: rules of a security group stand directly below the group. */
+/**
+ * Defines the methods for a list of rules. The list is at `level.base` itself, because the rules of a
+ * security group are directly below the group's path.
+ */
 export function ruleMethods<P extends TProperties>(level: Level<P>, what: string) {
   const { id, base, read, write } = level;
   return {
@@ -411,7 +414,7 @@ export const below = <P extends TProperties>(level: Level<P>, name: string): Lev
   base: `${level.base}/${name}`,
 });
 
-/** The same fields as booleans in parameters and as 0 or 1 in results. */
+/** Builds schemas for on/off options, which are booleans in parameters and 0 or 1 in results. */
 export function switches<K extends string>(texts: Readonly<Record<K, string>>) {
   const keys = Object.keys(texts) as K[];
   const of = <V>(make: (text: string) => V) =>

@@ -1,4 +1,4 @@
-/** The firewall of the datacenter, of nodes and of guests. */
+/** API methods for the firewalls of the datacenter, nodes and guests. */
 import { defineMethod } from '../../method.ts';
 import {
   groupName,

@@ -1,4 +1,4 @@
-/** Actions on many guests of the cluster at once, and the evacuation of a node. */
+/** API methods for bulk actions on the cluster's guests and for evacuating a node. */
 import { defineMethod } from '../../method.ts';
 import { Format, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 

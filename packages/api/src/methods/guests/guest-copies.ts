@@ -1,4 +1,4 @@
-/** Clones, templates and moving disks: what the operations of every kind of guest take. */
+/** Parameters and permissions that VMs and containers share for cloning, templates and moving disks. */
 import { Digest, Format, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
@@ -10,7 +10,7 @@ const limit = {
   description: 'Limit in KiB/s; 0: no limit. Default: limits of the storages.',
 };
 const bwlimit = Optional(Type.Integer(limit));
-/** For containers the public API takes fractions. */
+/** The public API accepts a fractional bandwidth limit for containers. */
 export const containerLimit = Optional(Type.Number(limit));
 export const snapname = (description: string) =>
   Optional(Format('pve-configid', { maxLength: 40, description }));

@@ -1,4 +1,4 @@
-/** For guests whose configuration document is damaged. */
+/** API methods for reading and repairing a corrupt guest config. */
 import { defineMethod } from '../../method.ts';
 import { Digest, Node, Null, Texts, Type, Vmid } from '../../schema/types.ts';
 

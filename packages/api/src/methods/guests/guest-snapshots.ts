@@ -1,4 +1,4 @@
-/** Snapshots: what the operations of every kind of guest take and give. */
+/** Parameters, results and permissions that the snapshot methods of VMs and containers share. */
 import { Bit, Format, Node, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;

@@ -1,7 +1,7 @@
-/** What speaks against a node that a guest could move to. */
+/** Schemas for the reasons why a guest cannot migrate to a node. */
 import { Enum, Type } from '../../schema/types.ts';
 
-/** Rules of high availability. */
+/** HA rules that block the migration. */
 export const MoveRules = {
   'blocking-ha-resources': Type.Optional(
     Type.Array(Type.Object({ sid: Type.String(), cause: Enum(['node-affinity', 'resource-affinity']) })),

@@ -1,4 +1,4 @@
-/** The answer of `pending`, the same for all kinds of guests. */
+/** Response of the `pending` method, shared by VMs and containers. */
 import { Texts, Type } from '../../schema/types.ts';
 
 export const PendingRows = Type.Array(
@@ -14,5 +14,5 @@ export const PendingRows = Type.Array(
   }),
 );
 
-/** In text output. */
+/** Columns for the CLI's text output. */
 export const pendingColumns = ['key', 'value', 'pending', 'delete', 'reason'] as const;

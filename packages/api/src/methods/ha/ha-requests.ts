@@ -1,6 +1,6 @@
 /**
- * What becomes of a call that starts, stops or migrates a guest under high availability: a request to the HA manager. Its task ends when the
- * request is made, not when the guest has followed.
+ * A call that starts, stops or migrates an HA guest is turned into one of these requests to the HA manager.
+ * The task ends once the request is submitted and does not wait for the guest to reach the requested state.
  */
 import { defineMethod } from '../../method.ts';
 import { Format, Node, Type, Vmid } from '../../schema/types.ts';

@@ -1,4 +1,4 @@
-/** The state of high availability, commands for it as a whole, and what it would do. */
+/** API methods for the HA status, cluster-wide HA commands and simulations of what HA would do. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Format, Null, Texts, Type } from '../../schema/types.ts';
 

@@ -1,4 +1,4 @@
-/** High availability: resources, rules, groups of the old form. */
+/** API methods for HA resources, rules and legacy groups. */
 import { defineMethod } from '../../method.ts';
 import '../../schema/ha.ts';
 import { Bit, Digest, Enum, Format, Null, Texts, Type } from '../../schema/types.ts';

@@ -1,4 +1,7 @@
-/** Consoles of containers: for terminals in a browser, and drawn as a picture for clients that speak VNC. */
+/**
+ * API methods for container consoles, either as a terminal in the browser or rendered as an image for VNC
+ * clients.
+ */
 import { defineMethod } from '../../method.ts';
 import { ConsoleAccess } from '../../schema/resource.ts';
 import { Node, Null, Type, Vmid } from '../../schema/types.ts';

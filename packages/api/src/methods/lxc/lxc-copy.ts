@@ -1,4 +1,7 @@
-/** Containers: clones, templates, volumes that move to another storage or container. */
+/**
+ * API methods for cloning containers, converting them to templates, and moving their volumes to another
+ * storage or container.
+ */
 import { defineMethod } from '../../method.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '../../schema/lxc-config.ts';
 import { Enum, Format, Null, Type } from '../../schema/types.ts';

@@ -1,4 +1,4 @@
-/** Snapshots of containers. */
+/** API methods for container snapshots. */
 import { defineMethod } from '../../method.ts';
 import { Null, Type } from '../../schema/types.ts';
 import {

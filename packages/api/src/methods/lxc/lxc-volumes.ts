@@ -1,4 +1,6 @@
-/** Containers: care of their volumes. Elsewhere these are commands of the node alone. */
+/**
+ * API methods for maintaining container volumes. Proxmox VE offers these only as local commands on the node.
+ */
 import { defineMethod } from '../../method.ts';
 import { lxcVolumeKeys } from '../../schema/lxc-config.ts';
 import { Bytes, Enum, Node, Null, Type, Vmid } from '../../schema/types.ts';
@@ -8,7 +10,7 @@ const guest = { node: Node(), vmid: Vmid() };
 const guestOnly = Type.Object(guest);
 const base = '/nodes/{node}/lxc/{vmid}';
 const disk = { perm: '/vms/{vmid}', privs: ['VM.Config.Disk'] } as const;
-/** Mounting a container on the node, or removing the lock of another task, is reserved to its administrators. */
+/** Only node administrators may mount a container on the node or remove another task's lock. */
 const administrator = { perm: '/', privs: ['Sys.Modify'] } as const;
 
 const work = <const T extends string>(name: string, type: T) =>
@@ -42,7 +44,7 @@ export const lxcRescan = defineMethod({
     dryrun: Optional(Type.Boolean({ default: false, description: 'Only report what would change.' })),
   }),
   returns: Type.String(),
-  // VM.Config.Disk on the container, or on /vms for all of them; the handler asks.
+  // The handler checks VM.Config.Disk on the container, or on /vms when all containers are rescanned.
   permission: { user: 'all' },
   proxyTo: 'node',
   extension: true,

@@ -1,4 +1,4 @@
-/** Containers: life cycle, configuration. */
+/** API methods for the lifecycle and config of containers. */
 import { defineMethod } from '../../method.ts';
 import { lxcConfigFields, lxcCreateFields, lxcUpdateFields, lxcVolumeKeys } from '../../schema/lxc-config.ts';
 import {
@@ -78,7 +78,7 @@ export const lxcCreate = defineMethod({
   description: 'Creates a container from a template.',
   params: Type.Object({ ...guest, ...lxcCreateFields, ...lxcConfigFields }),
   returns: Type.String(),
-  // What a caller needs depends on the pool and on each option given; the handler checks it.
+  // The handler checks the privileges, because they depend on the pool and on the options given.
   permission: { user: 'all' },
   proxyTo: 'node',
   task: { type: 'vzcreate', id: 'vmid', when: { param: 'restore', type: 'vzrestore' } },

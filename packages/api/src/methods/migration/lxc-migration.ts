@@ -1,4 +1,4 @@
-/** Containers that move to another node of the cluster. */
+/** API methods for migrating containers to another node of the cluster. */
 import { defineMethod } from '../../method.ts';
 import { Bytes, Format, Node, Null, Type, Vmid } from '../../schema/types.ts';
 import { MoveObstacles } from '../guests/move-rules.ts';
@@ -32,7 +32,7 @@ export const lxcMigratePrecondition = defineMethod({
   proxyTo: 'node',
 });
 
-/** Also of migrations to another cluster. */
+/** These options also apply to migrations to another cluster. */
 export const restartOptions = {
   online: Optional(
     Type.Boolean({
@@ -78,7 +78,7 @@ export const lxcMigrate = defineMethod({
 });
 
 const arrival = '/nodes/{node}/lxc/{vmid}/arrival';
-/** The nodes of a cluster call each other as root@pam. */
+/** Cluster nodes call each other as root@pam. */
 const nodesOnly = { user: 'root' } as const;
 
 export const lxcArrival = defineMethod({

@@ -1,4 +1,4 @@
-/** QEMU guests that move to another node of the cluster. */
+/** API methods for migrating VMs to another node of the cluster. */
 import { defineMethod } from '../../method.ts';
 import { Bytes, Enum, Format, Node, Null, Type, Vmid } from '../../schema/types.ts';
 import { MoveObstacles } from '../guests/move-rules.ts';
@@ -88,7 +88,7 @@ export const qemuMigrate = defineMethod({
 });
 
 const arrival = '/nodes/{node}/qemu/{vmid}/arrival';
-/** The nodes of a cluster call each other as root@pam. */
+/** Cluster nodes authenticate to each other as root@pam. */
 const nodesOnly = { user: 'root' } as const;
 
 export const qemuArrival = defineMethod({

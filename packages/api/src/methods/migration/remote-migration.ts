@@ -1,4 +1,7 @@
-/** Guests that move to another cluster, and the tunnel through which they arrive, as in Proxmox VE. */
+/**
+ * API methods for migrating guests to another cluster, including the migration tunnel on the target.
+ * Compatible with Proxmox VE.
+ */
 import { defineMethod } from '../../method.ts';
 import { Format, Node, Null, Type, Vmid } from '../../schema/types.ts';
 import { restartOptions } from './lxc-migration.ts';

@@ -1,11 +1,14 @@
-/** Replication of guests to other nodes: jobs, their state on each node, and the target's part. */
+/**
+ * API methods for replicating guests to other nodes: job configuration, job status per node, and the
+ * endpoints on the target node.
+ */
 import { defineMethod } from '../../method.ts';
-// The format of schedules.
+// The import registers the format that validates schedules.
 import '../../schema/calendar-event.ts';
 import { Bit, Digest, Enum, Format, Node, Null, Texts, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-/** The handlers ask for rights over the guest of the job. */
+/** The handlers check the caller's privileges on the job's guest. */
 const ofGuest = { user: 'all' } as const;
 const id = () =>
   Type.String({
@@ -204,7 +207,7 @@ export const nodeReplicationRun = defineMethod({
 });
 
 const arrival = `${jobPath}/arrival` as const;
-/** The nodes of a cluster call each other as root@pam. */
+/** Cluster nodes authenticate to each other as root@pam. */
 const nodesOnly = { permission: { user: 'root' }, proxyTo: 'node', extension: true } as const;
 
 export const replicaArrival = defineMethod({

@@ -1,4 +1,7 @@
-/** Applying a network configuration on trial: it is kept only when the caller confirms over the new network. */
+/**
+ * API methods for applying a network config provisionally. The change is reverted unless the caller confirms
+ * it over the new network.
+ */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Node, Null, Texts, Type } from '../../schema/types.ts';
 

@@ -1,4 +1,4 @@
-/** The network of a node: its interfaces, name servers and /etc/hosts. */
+/** API methods for a node's network interfaces, name servers and /etc/hosts. */
 import { defineMethod } from '../../method.ts';
 import { addressMethods, interfaceTypes } from '../../schema/network.ts';
 import { Bit, Enum, Format, Node, Null, Type } from '../../schema/types.ts';
@@ -95,7 +95,7 @@ const bondMode = () =>
 
 const ports = (description: string) => Optional(Format('pve-iface-list', { description }));
 
-/** Fields that results and parameters share. */
+/** Fields shared by parameters and results. */
 const common = {
   cidr: Optional(Format('CIDRv4', { description: 'IPv4 address with prefix length.' })),
   cidr6: Optional(Format('CIDRv6', { description: 'IPv6 address with prefix length.' })),
@@ -132,7 +132,7 @@ const common = {
     Type.String({
       maxLength: 1024,
       description: 'More options for Open vSwitch.',
-      // The text ends up on a command line of ifupdown2.
+      // Restrict the characters, because ifupdown2 puts this value on a command line.
       pattern: '^[A-Za-z0-9_=:.,\\[\\] -]*$',
     }),
   ),

@@ -1,4 +1,7 @@
-/** Measurements over time: as rows for programs that draw them, and as pictures for those that do not. */
+/**
+ * API methods for metrics over time, either as rows for clients that draw their own charts or as rendered
+ * images.
+ */
 import { defineMethod } from '../../method.ts';
 import { Enum, Format, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 

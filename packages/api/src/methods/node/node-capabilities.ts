@@ -1,4 +1,4 @@
-/** What a node can offer to guests: processors, machine types, and what it can take along in a migration. */
+/** API methods for the CPU models, machine types and migration features that a node supports. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Node, Type } from '../../schema/types.ts';
 

@@ -1,4 +1,7 @@
-/** Hardware of a node that guests can get: PCI devices, their mediated devices, USB devices. */
+/**
+ * API methods for the node hardware that can be passed through to guests, namely PCI devices, mediated
+ * devices and USB devices.
+ */
 import { defineMethod } from '../../method.ts';
 import { Bit, Node, Type } from '../../schema/types.ts';
 

@@ -1,4 +1,4 @@
-/** Options of one node. */
+/** API methods for node options. */
 import { defineMethod } from '../../method.ts';
 import { Digest, Enum, Format, Node, Null, Type } from '../../schema/types.ts';
 

@@ -1,4 +1,4 @@
-/** Power of a node's machine, and what high availability has to know of it. */
+/** API methods for rebooting and shutting down a node, preparing HA for that, and testing the watchdog. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Enum, Node, Null, Type } from '../../schema/types.ts';
 

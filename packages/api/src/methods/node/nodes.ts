@@ -1,4 +1,4 @@
-/** One node: state, time, names, network, shell. */
+/** API methods for a single node, including its status, time, NAT bridge and shell. */
 import { defineMethod } from '../../method.ts';
 import { ConsoleAccess } from '../../schema/resource.ts';
 import { Bit, Bytes, Enum, Format, Node, Null, Texts, Type } from '../../schema/types.ts';

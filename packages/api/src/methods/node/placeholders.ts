@@ -1,6 +1,6 @@
 /**
- * What monitoring and automation ask every node: lists of features that this release does not have. They answer what a node
- * of Proxmox VE answers that does not use them.
+ * Placeholder API methods for features that this release lacks but that monitoring and automation tools
+ * query. They respond like a Proxmox VE node on which the feature is unused.
  */
 import { defineMethod } from '../../method.ts';
 import { Node, Type } from '../../schema/types.ts';
@@ -10,7 +10,7 @@ const auditRoot = { perm: '/', privs: ['Sys.Audit'] } as const;
 const everybody = { user: 'all' } as const;
 const nothing = Type.Object({});
 
-/** A list that is always empty; `key` names its entries. */
+/** Returns the schema of a list that is always empty. `key` is the ID property of an entry. */
 const emptyList = <const K extends string>(key: K) => Type.Array(Type.Object({ [key]: Type.String() }));
 
 export const nodeSubscription = defineMethod({
@@ -57,7 +57,7 @@ const clusterList = <const K extends string>(path: string, key: K, description: 
     permission: path.startsWith('sdn') ? everybody : auditRoot,
   });
 
-/** Lists that are empty in the whole datacenter. */
+/** Cluster-wide list methods that always return an empty list. */
 export const emptyClusterLists = [
   clusterList('metrics/server', 'id', 'Servers that receive metrics.'),
   clusterList('sdn/zones', 'zone', 'Zones of software-defined networks.'),

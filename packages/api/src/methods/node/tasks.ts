@@ -1,4 +1,4 @@
-/** Tasks of one node. */
+/** API methods for the tasks of a node. */
 import { defineMethod } from '../../method.ts';
 import { TaskListRow } from '../../schema/resource.ts';
 import { Enum, Format, Node, Null, Texts, Type, Upid } from '../../schema/types.ts';

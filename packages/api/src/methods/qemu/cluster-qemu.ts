@@ -1,4 +1,4 @@
-/** Processors that the cluster's guests can be given: custom models, flags. */
+/** API methods for the custom CPU models and CPU flags available to the cluster's guests. */
 import { defineMethod } from '../../method.ts';
 import { cpuFields } from '../../schema/qemu-options.ts';
 import { Bit, Digest, Format, Null, Type } from '../../schema/types.ts';

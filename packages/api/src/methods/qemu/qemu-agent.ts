@@ -1,4 +1,4 @@
-/** The guest agent of QEMU guests: its commands, programs and files in the guest. */
+/** API methods for the QEMU guest agent, including running programs and accessing files in the guest. */
 import { defineMethod } from '../../method.ts';
 import type { Privilege } from '../../privileges.ts';
 import { Bit, Enum, Node, Null, Type, Vmid } from '../../schema/types.ts';
@@ -8,7 +8,7 @@ const guest = { node: Node(), vmid: Vmid() };
 const params = Type.Object(guest);
 const base = '/nodes/{node}/qemu/{vmid}/agent';
 
-/** Any of these privileges on the guest, or all of its agent. */
+/** Requires any of the given privileges on the guest, or unrestricted access to its agent. */
 const may = (...privs: readonly Privilege[]) =>
   ({ perm: '/vms/{vmid}', privs: [...privs, 'VM.GuestAgent.Unrestricted'], any: true }) as const;
 
@@ -39,7 +39,7 @@ const command = (verb: 'GET' | 'POST', name: string, description: string, privil
 const ask = (verb: 'GET' | 'POST', name: string, description: string) =>
   command(verb, name, description, 'VM.GuestAgent.Audit');
 
-/** Questions by their guest agent command (QEMU guest agent protocol reference): nothing changes in the guest. */
+/** Read-only methods, keyed by guest agent command (see the QEMU guest agent protocol reference). */
 export const agentQuestions = {
   'guest-ping': ask('POST', 'ping', 'Checks whether the guest agent responds.'),
   'guest-info': ask('GET', 'info', 'Version and commands of the agent.'),
@@ -74,7 +74,7 @@ const manage = (name: string, description: string) =>
   command('POST', name, description, 'VM.GuestAgent.FileSystemMgmt');
 const power = (name: string, description: string) => command('POST', name, description, 'VM.PowerMgmt');
 
-/** Commands that do something, likewise. */
+/** Methods that change the guest's state, keyed by guest agent command. */
 export const agentActions = {
   'guest-fsfreeze-freeze': manage('fsfreeze-freeze', 'Freezes the file systems of the guest.'),
   'guest-fsfreeze-thaw': manage('fsfreeze-thaw', 'Thaws the file systems of the guest.'),
@@ -153,7 +153,7 @@ export const agentExecStatus = defineMethod({
   cli: { command: 'qm guest exec-status', args: ['vmid', 'pid'] },
 });
 
-/** Most that one call reads of a file: 16 MiB. */
+/** Maximum amount of a file that one call can read. */
 export const longestFileRead = 16 * 1024 * 1024;
 
 export const agentFileRead = defineMethod({

@@ -1,4 +1,4 @@
-/** Cloud-init of QEMU guests, and the snippets that can take the place of its generated files. */
+/** API methods for cloud-init of VMs, and for the snippets that can replace its generated files. */
 import { defineMethod } from '../../method.ts';
 import { Enum, Node, Null, StorageId, Type, Vmid } from '../../schema/types.ts';
 
@@ -53,7 +53,7 @@ export const cloudInitDump = defineMethod({
   cli: { command: 'qm cloudinit dump', args: ['vmid', 'type'] },
 });
 
-/** Most bytes of a snippet that is written by API: URL-encoded it still fits into a request. */
+/** Maximum size of a snippet written through the API. It must still fit into a request after URL encoding. */
 export const longestSnippet = 128 * 1024;
 
 const snippet = {

@@ -1,4 +1,7 @@
-/** QEMU guests: clones, templates, disks that move to another storage, format or guest. */
+/**
+ * API methods for cloning VMs, converting them to templates, and moving their disks to another storage,
+ * format or VM.
+ */
 import { defineMethod } from '../../method.ts';
 import { qemuUnusedKeys, qemuVolumeKeys } from '../../schema/qemu-config.ts';
 import { Bit, Enum, Format, Node, Type } from '../../schema/types.ts';
@@ -106,7 +109,7 @@ export const qemuRescan = defineMethod({
     dryrun: Optional(Type.Boolean({ default: false, description: 'Only report what would change.' })),
   }),
   returns: Type.String(),
-  // VM.Config.Disk on the machine, or on /vms for all of them; the handler asks.
+  // The handler checks VM.Config.Disk on the VM, or on /vms when all VMs are rescanned.
   permission: { user: 'all' },
   proxyTo: 'node',
   extension: true,

@@ -1,4 +1,4 @@
-/** Snapshots of QEMU guests. */
+/** API methods for VM snapshots. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Null, Type } from '../../schema/types.ts';
 import {

@@ -1,4 +1,4 @@
-/** QEMU guests: life cycle, configuration, consoles. */
+/** API methods for VM lifecycle, configuration and consoles. */
 import { defineMethod } from '../../method.ts';
 import { qemuConfigFields, qemuCreateFields, qemuUpdateFields } from '../../schema/qemu-config.ts';
 import { ConsoleAccess } from '../../schema/resource.ts';
@@ -95,7 +95,7 @@ export const qemuCreate = defineMethod({
   description: 'Creates a virtual machine.',
   params: Type.Object({ ...guest, ...qemuCreateFields, ...qemuConfigFields }),
   returns: Type.String(),
-  // What a caller needs depends on the pool and on each option given; the handler checks it.
+  // The required privileges depend on the pool and on the options in the request, so the handler checks them.
   permission: { user: 'all' },
   proxyTo: 'node',
   task: { type: 'qmcreate', id: 'vmid', when: { param: 'archive', type: 'qmrestore' } },

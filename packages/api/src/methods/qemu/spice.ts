@@ -1,4 +1,4 @@
-/** SPICE: what a viewer needs to show a guest's screen. */
+/** API method that returns the connection settings for a SPICE viewer. */
 import { defineMethod } from '../../method.ts';
 import { Format, Node, Type, Vmid } from '../../schema/types.ts';
 

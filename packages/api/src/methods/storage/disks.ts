@@ -1,4 +1,4 @@
-/** Disks of a node: what they are and who uses them, and storages made of unused ones. */
+/** API methods for listing a node's disks and their usage, and for creating storages on unused disks. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Bytes, Enum, Format, Node, StorageId, Type } from '../../schema/types.ts';
 

@@ -1,4 +1,7 @@
-/** Machines that were exported elsewhere: what is in an OVA, an OVF or a disk image, before anything is made of it. */
+/**
+ * API methods for importing guests from other platforms: previews of an OVA, OVF or disk image, and import of
+ * Proxmox VE config files.
+ */
 import { defineMethod } from '../../method.ts';
 import { Bytes, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
@@ -19,7 +22,7 @@ const ImportWarning = Type.Object({
   value: Optional(Type.String()),
 });
 
-/** What an import would make of a file. */
+/** Preview of the VM that importing a file would create. */
 const ImportMetadata = Type.Object({
   type: Type.Literal('vm'),
   source: Type.String({ description: 'Type of the source: ova, ovf or disk.' }),

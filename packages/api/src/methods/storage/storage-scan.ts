@@ -1,4 +1,7 @@
-/** What a storage could use: exports, shares, targets, volume groups and pools that a node sees. */
+/**
+ * API methods that discover storage backends visible to a node: exports, shares, targets, volume groups and
+ * pools.
+ */
 import { defineMethod } from '../../method.ts';
 import { Format, Node, Type } from '../../schema/types.ts';
 

@@ -1,4 +1,7 @@
-/** Volumes as streams: exported to a file or pipe of the node, imported from one, and sent to another node. */
+/**
+ * API methods for streaming volumes: export to or import from a file or pipe on the node, and transfer
+ * between nodes.
+ */
 import { defineMethod } from '../../method.ts';
 import { Enum, Format, Node, StorageId, Type } from '../../schema/types.ts';
 import { imageFormats } from '../../schema/volume-id.ts';
@@ -63,7 +66,7 @@ export const volumeImport = defineMethod({
   task: { type: 'imgimport', id: 'volume' },
 });
 
-/** Where another node offers what this one fetches: `offerStream` and `serveFolder`. */
+/** Address and key for fetching data that another node serves with `offerStream` or `serveFolder`. */
 export const streamAddress = {
   host: Format('address', { description: 'Address of the other node.' }),
   port: Type.Integer({ minimum: 1, maximum: 65535, description: 'Port of the other node.' }),

@@ -1,4 +1,4 @@
-/** Storages: definitions, state, content, uploads and downloads. */
+/** API methods for storage definitions, status, content, uploads and downloads. */
 import { defineMethod } from '../../method.ts';
 import { storageFixedOptions, storageOptions, storageServerOptions } from '../../schema/storage-options.ts';
 import {
@@ -32,7 +32,7 @@ const reachOut = {
 } as const;
 const storageType = { description: 'Type of the storage. The available types depend on the node.' };
 
-/** A definition as results carry it: its properties beside name, type and digest. */
+/** Storage definition in a response. Type-specific properties appear next to the name, type and digest. */
 const Definition = Type.Object(
   {
     storage: Type.String(),

@@ -1,4 +1,4 @@
-/** Templates of containers: the catalogue, and images from OCI registries. */
+/** API methods for container templates: the template catalog and images from OCI registries. */
 import { defineMethod } from '../../method.ts';
 import { Enum, Node, StorageId, Texts, Type } from '../../schema/types.ts';
 
@@ -68,7 +68,10 @@ export const templateCatalogueUpdate = defineMethod({
   cli: { command: 'pveam update' },
 });
 
-/** A registry (Docker's own without one) and the path of a repository in it. */
+/**
+ * Patterns for an OCI repository reference: an optional registry (Docker Hub by default) followed by the
+ * repository path.
+ */
 const host = '[a-zA-Z\\d](?:[a-zA-Z\\d-]*[a-zA-Z\\d])?';
 const part = '[a-z\\d]+(?:(?:[._]|__|[-]+)[a-z\\d]+)*';
 const repository = `(?:${host}(?:\\.${host})*(?::\\d+)?/)?${part}(?:/${part})*`;
