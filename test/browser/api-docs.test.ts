@@ -1,4 +1,4 @@
-/** The API reference of the Web UI in a browser, against a running node. */
+/** Browser tests for the API reference in the Web UI, against a running node. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import {
@@ -22,7 +22,7 @@ afterAll(async () => {
   await node?.stop();
 });
 
-/** Opens an address as somebody who has to log in first. */
+/** Opens `path` in a new page and completes the login form that appears first. */
 async function open(path: string, options?: PageOptions) {
   const opened = await openPage(browser, options);
   const { page } = opened;
@@ -91,7 +91,7 @@ test('on a phone, dark, in Japanese: the list, then the operation; nothing stick
   expect(await accessibilityFindings(page)).toEqual([]);
   await screenshot(page, 'api-docs-phone-ja');
   await page.getByRole('link', { name: 'すべての操作' }).click();
-  // What was unfolded still is.
+  // The group that was expanded earlier is still expanded.
   await page.getByRole('link', { name: /upload/ }).waitFor();
   expect(problems).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** The screen of a guest in the browser: full screen, text from the clipboard, keys, and coming back by itself. */
+/** Browser tests for the VM console: full screen, pasting text, special keys and automatic reconnection. */
 
 import { connectQmp } from '@ryokan/server/guests/qemu/qmp/client.ts';
 import type { Browser, Locator, Page } from 'playwright-core';
@@ -51,7 +51,7 @@ afterAll(async () => {
 
 const isFull = () => page.evaluate<boolean>('document.fullscreenElement !== null');
 
-/** Does something and waits until the picture is another one, and QEMU's own. */
+/** Runs `act`, waits until the canvas changes, then asserts that the canvas matches QEMU's screen. */
 async function changesScreen(act: () => Promise<unknown>): Promise<void> {
   const before = await canvasPicture(canvas);
   await act();
@@ -71,7 +71,7 @@ test('full screen and back', async () => {
 
 test('text is typed into the guest', async () => {
   await canvas.click();
-  // From the menu to the prompt of its boot loader.
+  // Leave the boot menu for the boot loader prompt.
   await changesScreen(() => page.keyboard.press('Escape'));
   await changesScreen(async () => {
     await page.getByRole('button', { name: 'Paste text' }).click();
@@ -95,7 +95,7 @@ test('Ctrl+Alt+Del restarts it', async () => {
 test('a console whose connection is cut comes back by itself, as does one whose guest is started again', async () => {
   const tasks = await admin.get<{ upid: string; type: string }[]>(`${node.path}/tasks`, { source: 'active' });
   const open = tasks.filter((task) => task.type === 'vncproxy');
-  // One page has opened one console, and no second one that waits for nobody.
+  // The page must have opened exactly one console, with no unused second proxy task.
   expect(open).toHaveLength(1);
   for (const { upid } of open) await admin.call('DELETE', `${node.path}/tasks/${upid}`);
   await page.getByRole('status').filter({ hasText: 'Connection lost' }).waitFor({ timeout: 10_000 });

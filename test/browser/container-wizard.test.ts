@@ -1,4 +1,7 @@
-/** A container from nothing in the browser: a template out of the catalogue, the wizard's steps, what they refuse, a phone. */
+/**
+ * Browser tests for the container creation wizard: downloading a template from the catalog, the wizard steps,
+ * validation and the phone layout.
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -45,7 +48,7 @@ const field = (name: string, on = page) => on.getByRole('textbox', { name, exact
 const number = (name: string, on = page) => on.getByRole('spinbutton', { name, exact: true });
 const next = (on = page) => on.getByRole('button', { name: 'Next', exact: true }).click();
 const told = (text: string | RegExp) => page.getByText(text).first().waitFor();
-/** What is going to be made can be read without scrolling sideways. */
+/** Asserts that the summary of the new container is visible without horizontal scrolling. */
 async function seen(on: Page): Promise<void> {
   const box = await on.getByText('Unprivileged, nesting').boundingBox();
   const width = on.viewportSize()?.width ?? 0;
@@ -92,7 +95,7 @@ test('without a template and a catalogue, both are got right there', async () =>
   const dialog = page.getByRole('dialog', { name: 'Add template' });
   await dialog.getByRole('row').filter({ hasText: 'debian' }).first().waitFor();
   await dialog.getByRole('button', { name: 'Catalog settings' }).click();
-  // An address where nobody answers: it says so, and can be put right.
+  // An unreachable URL shows an error and can be corrected.
   await dialog.getByLabel('Catalog URL').fill('https://127.0.0.1:9/aplinfo.dat');
   await dialog.getByRole('button', { name: 'Save' }).click();
   await dialog.getByText('Failed to load the template catalog').waitFor();
@@ -130,7 +133,7 @@ test('the keyboard is enough from there to a running container', async () => {
   await next();
   await told('The path must start with /.');
   await page.locator('#mp0-path').fill('/srv');
-  // Directories of the node are root@pam's alone.
+  // Only root@pam may bind-mount host directories, so the source field is hidden.
   expect(await page.locator('#mp0-source').count()).toBe(0);
   await press('CPU');
   await press('Memory');
@@ -143,7 +146,7 @@ test('the keyboard is enough from there to a running container', async () => {
   await told(/^Enter a valid IPv4 address with its prefix length/);
   await field('IPv4 address/prefix').fill('10.10.10.20/24');
   await press('DNS');
-  // What is made stands beside every step.
+  // The summary is shown next to every step.
   await page.getByRole('complementary', { name: 'Summary' }).getByText('10.10.10.20/24').waitFor();
   await press('Confirm');
   await told('Configuration is valid.');
@@ -169,11 +172,12 @@ test('the keyboard is enough from there to a running container', async () => {
     mp0: expect.stringContaining('mp=/srv'),
   });
   expect(await lab.inside(200, 'df /srv | tail -1')).toMatch(/ \/srv$/);
-  // Busybox alone is no distribution that would be set up inside, so the login is seen as it was asked for.
+  // A plain BusyBox template gets no distribution-specific setup, so check the credentials in the request
+  // instead of inside the container.
   const asked = new URLSearchParams((await request).postData() ?? '');
   expect(asked.get('password')).toBe('first-secret');
   expect(asked.get('ssh-public-keys')).toMatch(/^ssh-ed25519 AAAA\S+ me@laptop$/);
-  // The browser tells of the address where nobody answered, which is so by right.
+  // The browser logs an expected error for the unreachable catalog URL.
   expect(
     problems.filter((text) => !/aplinfo\.dat failed: the server refuses connections/.test(text)),
   ).toEqual([]);

@@ -1,5 +1,6 @@
 /**
- * A container in the browser as a person uses it: console, power, resources, network, snapshots, its storages, removal.
+ * Browser tests for managing a container: console, power actions, resources, network, snapshots, storage and
+ * removal.
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,7 +17,7 @@ let browser: Browser;
 let page: Page;
 let problems: string[];
 const vmid = 200;
-/** On a storage that takes snapshots. */
+/** VMID of a container on a storage that supports snapshots. */
 const copied = 201;
 let pool: Awaited<ReturnType<typeof mountBtrfs>> | undefined;
 
@@ -59,7 +60,7 @@ const row = (text: string) => page.getByRole('row').filter({ hasText: text });
 const becomes = (status: string, id = vmid) =>
   waitFor(async () => (await lab.status(id)).status === status, { timeout: 60, what: status });
 
-/** Waits until the last task of a type has ended well. */
+/** Waits for the most recent task of this type to finish and asserts that it succeeded. */
 async function finished(type: string): Promise<void> {
   const params = { source: 'all', typefilter: type, limit: 1 };
   const status = await waitFor(
@@ -72,12 +73,12 @@ async function finished(type: string): Promise<void> {
     },
     { timeout: 60, what: `the end of ${type}` },
   );
-  // A node in a network namespace has no control groups: that a container was not held is a warning.
+  // A node in a network namespace has no cgroups, so a task may warn that it could not freeze the container.
   expect(`${type} ${status}`).toMatch(/ (OK|WARNINGS: 1)$/);
 }
 
 test('the summary says how it stands, what it may do and where it is reached', async () => {
-  // A link that does not know the kind of the guest finds it all the same.
+  // A link with the wrong guest type redirects to the right page.
   await page.goto(`${lab.node.url}/qemu/${vmid}/summary`);
   await page.waitForURL(`**/lxc/${vmid}/summary`);
   const facts = page.locator('.ry-facts').first();
@@ -96,7 +97,7 @@ test('the console takes what is typed and answers', async () => {
   await terminalShows(page, /^box-42$/m, 30);
 });
 
-/** A property of the style that a piece of the terminal's text has. */
+/** Returns a computed style property of the terminal span that contains `text`. */
 const styleOf = (text: string, property: string) =>
   page
     .locator('.xterm-rows span')
@@ -114,7 +115,7 @@ interface StyleWindow {
 
 test('a terminal has all its colours, without a style that the policy of the pages forbids', async () => {
   const csi = String.raw`\033[`;
-  // Halves of words: what the shell echoes of the line is none of them.
+  // Split each word in two so that the shell's echo of the command line does not match it.
   const line = `printf '${csi}32mgr%s${csi}0m ${csi}38;2;1;2;3mtr%s${csi}0m ${csi}1mbo%s${csi}0m\\n' een ue ld`;
   await page.keyboard.type(`${line}\n`);
   await terminalShows(page, /^green true bold$/m, 30);
@@ -122,7 +123,7 @@ test('a terminal has all its colours, without a style that the policy of the pag
   expect(await styleOf('true', 'color')).toBe('rgb(1, 2, 3)');
   expect(await styleOf('bold', 'font-weight')).toBe('700');
   await screenshot(page, 'e2e/terminal-colours');
-  // Nothing of it stays when one goes to another page.
+  // The terminal's style sheets are removed when the user navigates away.
   const sheets = () => page.evaluate<number>('document.adoptedStyleSheets.length');
   expect(await sheets()).toBe(3);
   await page.getByRole('link', { name: 'Summary' }).first().click();
@@ -143,7 +144,7 @@ test('a power action asks first and says what happens', async () => {
   await page.getByRole('button', { name: 'Start' }).last().click();
   await becomes('running');
   await page.getByRole('status').filter({ hasText: 'Connected' }).waitFor();
-  // What the page asked of the container as it ended.
+  // Ignore errors from requests that the page sent while the container was stopping.
   problems.splice(0, problems.length, ...problems.filter((text) => !/CT 200 not running/.test(text)));
 });
 
@@ -159,7 +160,8 @@ test('memory changes while it runs', async () => {
 });
 
 test('a mount point is added while it runs, and detached', async () => {
-  // Devices of the node are for root@pam alone, so that there is nothing to choose.
+  // Only root@pam may pass through host devices, so Add opens the mount point dialog directly instead of a
+  // menu.
   await page.getByRole('button', { name: 'Add', exact: true }).click();
   await dialog().getByRole('textbox', { name: 'Path in the container' }).fill('/srv/data');
   await dialog().getByRole('spinbutton', { name: 'Size' }).fill('0.05');
@@ -213,7 +215,7 @@ test('what the running container does not take stands there with the reason, and
   await screenshot(page, 'e2e/container-pending-reason');
   await page.getByRole('button', { name: 'Revert: Network device (net1)' }).click();
   await expect.poll(() => page.locator('.ry-row-pending').count()).toBe(0);
-  // The refusals are answers of the API, which the browser counts as failed loads.
+  // The browser logs the API's 400 responses as failed loads, which is expected here.
   expect(problems.splice(0).filter((text) => !/400 \(/.test(text))).toEqual([]);
 });
 
@@ -252,7 +254,7 @@ test('a snapshot is taken and gone back to', async () => {
   await open('snapshots', copied);
   await page.getByRole('button', { name: 'Take snapshot' }).click();
   await dialog().getByRole('textbox', { name: 'Name' }).fill('before');
-  // The memory of a container cannot be saved.
+  // Container memory cannot be saved, so the dialog has no checkbox for it.
   expect(await dialog().getByRole('checkbox').count()).toBe(0);
   await press('Take snapshot');
   await page.getByRole('button', { name: 'Roll back to before' }).waitFor();
@@ -300,7 +302,7 @@ test('a document that somebody has edited into nonsense is repaired on its page'
   await dialog().getByRole('textbox').fill(text.replace('what is this\n', ''));
   await press('Save');
   expect(await lab.config(copied)).toMatchObject({ hostname: `box${copied}` });
-  // The page may ask for the volume in the moment in which a rollback puts another one in its place.
+  // The page may query the volume just as a rollback is replacing it.
   const expected = / is damaged: line 1|subvol-\d+-disk-0\.subvol' does not exist/;
   expect(problems.splice(0).filter((text) => !expected.test(text))).toEqual([]);
 });

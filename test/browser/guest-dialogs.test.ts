@@ -1,4 +1,7 @@
-/** Changing a guest in the browser as a person does: devices, disks, snapshots, clones, cloud-init files, the agent's tab. */
+/**
+ * Browser tests for editing a VM: devices, disks, snapshots, clones, cloud-init files and the guest agent
+ * tab.
+ */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage } from '../support/browser/browser.ts';
@@ -50,7 +53,10 @@ const config = (id = vmid) => admin.get<Record<string, string>>(`${node.path}/qe
 const open = (tab: string, id = vmid) => page.goto(`${node.url}/qemu/${id}/${tab}`);
 const dialog = () => page.getByRole('dialog');
 
-/** Waits until a key of the configuration fits; undefined: until it is gone. */
+/**
+ * Waits until the value of a config key matches `pattern`, or until the key is absent if `pattern` is
+ * undefined.
+ */
 function configured(key: string, pattern: RegExp | undefined, id = vmid): Promise<unknown> {
   return waitFor(
     async () => {
@@ -61,7 +67,10 @@ function configured(key: string, pattern: RegExp | undefined, id = vmid): Promis
   );
 }
 
-/** Waits until no task works on a guest: a finished change may still hold its lock for a moment. */
+/**
+ * Waits until only console tasks are active. A task may still hold the guest lock briefly after its change is
+ * visible.
+ */
 function idle(): Promise<unknown> {
   const path = `${node.path}/tasks`;
   return waitFor(
@@ -73,7 +82,10 @@ function idle(): Promise<unknown> {
   );
 }
 
-/** Presses a dialog's button and waits until the dialog is gone: a refused change stays open and fails here. */
+/**
+ * Clicks a dialog button and waits for the dialog to close. Throws if the dialog stays open, as it does when
+ * the change is rejected.
+ */
 async function press(name: string): Promise<void> {
   await dialog().getByRole('button', { name, exact: true }).click();
   await dialog()
@@ -85,7 +97,8 @@ async function press(name: string): Promise<void> {
 
 async function choose(menu: string, item: string): Promise<void> {
   const entry = page.getByRole('menuitem', { name: new RegExp(`^${item}`) });
-  // Once, on a busy machine, the entry never came; why is not known. A person would open the menu again.
+  // On a busy machine, the menu item can fail to appear for an unknown reason. Reopen the menu, as a user
+  // would.
   for (let attempt = 0; attempt < 3; attempt++) {
     await page.getByRole('button', { name: menu, exact: true }).click();
     if (
@@ -141,7 +154,7 @@ test('a medium is ejected and swapped while the guest runs', async () => {
 test('a disk is added, limited, grown, moved, detached, given to another VM', async () => {
   await open('hardware');
   await choose('Add', 'Hard disk');
-  // QEMU 7.2 can lock itself up when it ends the mirror of a disk with an I/O thread.
+  // QEMU 7.2 can deadlock when it completes a mirror job on a disk with an I/O thread.
   await dialog().getByRole('checkbox', { name: 'IO thread' }).uncheck();
   await dialog().getByRole('spinbutton', { name: 'Size' }).fill('1');
   await dialog().getByRole('button', { name: 'Bandwidth limits' }).click();
@@ -287,6 +300,6 @@ test('a page opens one console, not a second one that waits for nobody', async (
   await connectedScreen(page);
   const tasks = await admin.get<{ type: string }[]>(`${node.path}/tasks`, { source: 'active' });
   expect(tasks.filter((task) => task.type === 'vncproxy')).toHaveLength(1);
-  // The browser tells of the agent's absence, which is an answer by right.
+  // The browser logs an expected error because the guest agent is not running.
   expect(problems.filter((text) => !/guest agent is not running/.test(text))).toEqual([]);
 });

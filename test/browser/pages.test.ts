@@ -1,8 +1,10 @@
 /**
- * Every page and dialog of the Web UI on a real node: wide and narrow, light and dark, in both languages. Each is kept as a
- * picture in test-output/pages for people to look at, and checked for what a program can see: accessibility, errors on
- * the browser's console, a page wider than its window, a text without translation. test/lab/web-pages.test.ts looks at
- * every page in all of these ways (RYOKAN_VARIANTS=all), this one in one of them.
+ * Visits every page and dialog of the Web UI on a real node. Saves a screenshot of each to test-output/pages
+ * for manual review and checks for accessibility violations, browser console errors, horizontal overflow and
+ * untranslated text.
+ *
+ * The variants are wide and narrow, light and dark, and both languages. This file checks each page in one
+ * variant. test/lab/web-pages.test.ts checks every page in all variants (RYOKAN_VARIANTS=all).
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,7 +24,7 @@ import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 
 let node: TestNode;
 let browser: Browser;
-/** One login for all windows, as a person has with several tabs. */
+/** Login state shared by all windows, like the tabs of a user's browser. */
 let session: Awaited<ReturnType<BrowserContext['storageState']>>;
 
 beforeAll(async () => {
@@ -40,7 +42,10 @@ afterAll(async () => {
   await node?.stop();
 });
 
-/** Something to see on every page: a running guest with snapshots, stopped ones, a failed task, an ISO image, a template. */
+/**
+ * Creates data for every page to show, such as a running guest with snapshots, stopped guests, a failed task,
+ * an ISO image and a template.
+ */
 async function fill(): Promise<void> {
   const admin = await node.admin();
   const tiny = await buildTinyGuest(testCacheDir());
@@ -127,7 +132,7 @@ async function fill(): Promise<void> {
   await admin.taskEnd(failing);
 }
 
-/** A running container with most of what one can have, and a change that waits; and one that stands still. */
+/** Creates a stopped container and a running one that uses most features and has pending changes. */
 async function addContainers(admin: ApiSession): Promise<void> {
   const lxc = `${node.path}/lxc`;
   const busybox = { ostemplate: 'local:vztmpl/busybox.tar.gz', rootfs: 'local:0.1' };
@@ -148,15 +153,15 @@ async function addContainers(admin: ApiSession): Promise<void> {
     env: 'TZ=Asia/Tokyo\0GREETING=good day',
   });
   await admin.call('PUT', `${lxc}/200/config`, { hostname: 'proxy-2', nameserver: '192.0.2.53' });
-  // Waits with the reason why the running container does not have it.
+  // This hotplug fails, so the change stays pending and is shown with the reason.
   await admin.answer('PUT', `${lxc}/200/config`, { net1: 'name=lan,bridge=vmbr0,ip6=auto,tag=5' });
   await admin.run('POST', lxc, { ...busybox, vmid: 201, hostname: 'mail', unprivileged: 1 });
 }
 
-/** Of ann@pve, who has recovery keys. */
+/** Password of ann@pve, who has recovery keys and therefore gets the second login step. */
 const secondStepPassword = 'second-step-1234';
 
-/** Besides those that the mock server has too. */
+/** Pages to visit in addition to those that the mock server also supports. */
 const more: readonly PageToSee[] = [
   { name: 'node-tasks', path: '/node/pve1/tasks' },
   { name: 'guest-stopped-console', path: '/qemu/101/console' },
@@ -216,20 +221,21 @@ const more: readonly PageToSee[] = [
 
 const pictureFolder = join(projectRoot, 'test-output/pages');
 
-/** For a look at some of them only: a regular expression for their names. */
+/** Filter for page names. Set RYOKAN_PAGES to a regular expression to check only some pages. */
 const wanted = new RegExp(process.env.RYOKAN_PAGES ?? '');
 
 const toSee = [...pages, ...more].filter((one) => !one.loggedOut && !one.mockOnly && wanted.test(one.name));
 
-/** What the browser reports by itself for answers that are an error by right: the guest has no agent. */
+/** Expected console error. The browser logs the 500 responses caused by the missing guest agent. */
 const byRight = /status of 500 \(QEMU guest agent is not running\)/;
 const expectedProblems: Readonly<Record<string, RegExp>> = { 'guest-gone': /status of 500/ };
 
 const everything = process.env.RYOKAN_VARIANTS === 'all';
-/** Milliseconds; on a machine that is busy with other things too. */
+/** Test timeout in ms, generous enough for a busy machine. */
 const timeLimit = everything ? 3_600_000 : 1_200_000;
 
-// Two windows: while one waits for its server, the other is drawn or looked at. All ways cost a quarter of an hour.
+// Use two windows, so one can render or be checked while the other waits for the server. Checking all
+// variants takes about 15 minutes.
 describe.concurrent.each([0, 1] as const)('window %i', (window) => {
   const as = everything ? allWays : fewWays[window];
 
@@ -246,7 +252,7 @@ describe.concurrent.each([0, 1] as const)('window %i', (window) => {
         const ignored = expectedProblems[one.name] ?? /^$/;
         const told = problems.splice(0).filter((text) => !ignored.test(text) && !byRight.test(text));
         if (seen.length + told.length > 0) faults[one.name] = [...seen, ...told];
-        // For a look at what was found so far: all pages take a while.
+        // Write the problems found so far, because visiting all pages takes a while.
         await writeFile(join(pictureFolder, `faults-${window}.json`), JSON.stringify(faults, undefined, 2));
         fresh = isLost || (one.ofFrame ?? false);
       }

@@ -1,4 +1,7 @@
-/** Logins of the Web UI: second factors, with Chromium's virtual authenticator, and the cookie that holds the ticket. */
+/**
+ * Tests Web UI login: second factors (using Chromium's virtual authenticator) and the cookie that holds the
+ * ticket.
+ */
 
 import { type TOTP, URI } from 'otpauth';
 import type { Browser, Page } from 'playwright-core';
@@ -13,7 +16,10 @@ let node: TestNode;
 let browser: Browser;
 let ui: TestPage;
 let page: Page;
-/** Security keys are bound to a name; an address is none. */
+/**
+ * Base URL of the node. It uses `localhost` because WebAuthn binds security keys to a host name and does not
+ * accept IP addresses.
+ */
 let home: string;
 
 beforeAll(async () => {
@@ -108,7 +114,7 @@ test('the login takes a code of the app, and refuses a wrong one', async () => {
   await page.locator('#second-factor').press('Enter');
   await page.getByText('The code is wrong').waitFor();
   await screenshot(page, 'account/second-step');
-  // The present code may have been used when the key was added; the next one is accepted, too.
+  // The current code may have been used up when the app was added. Use the next code, which is also accepted.
   await page.locator('#second-factor').fill(key.generate({ timestamp: Date.now() + 30_000 }));
   await page.locator('#second-factor').press('Enter');
   await isIn();
@@ -151,7 +157,8 @@ test('the ticket is in a cookie that no script can read; all tabs share it, a re
   const second = await context.newPage();
   await second.goto(`${node.url}/datacenter/users`);
   await second.getByText('ann@pve').first().waitFor();
-  // As if the last renewal had been a while ago. Storage events go to other tabs only, so this one is loaded anew.
+  // Backdate the last renewal by an hour. Storage events fire only in other tabs, so this tab has to be
+  // reloaded.
   await second.evaluate(`{
     const session = JSON.parse(localStorage.getItem('ryokan.session'));
     localStorage.setItem('ryokan.session', JSON.stringify({ ...session, renewed: session.renewed - 3_600_000 }));

@@ -1,4 +1,7 @@
-/** Callers that change and read the same few things through all nodes at once, and keep a record of it. */
+/**
+ * Test clients that concurrently read and update a few shared documents through all nodes, and record the
+ * history of their calls.
+ */
 import type { Random } from '../stress/fuzz/random.ts';
 import { type ApiSession, CallError, logIn } from '../support/node/api-session.ts';
 import { formOf, jsonOf, type Parameters } from '../support/node/http-client.ts';
@@ -10,7 +13,7 @@ export interface Endpoint {
   readonly url: string;
 }
 
-/** Documents with a digest and a text that anybody may choose. */
+/** Config documents used as registers. Each has a digest and a free-form `description`. */
 const registers = {
   options: { path: '/cluster/options', make: undefined },
   mapping: {
@@ -21,12 +24,11 @@ const registers = {
 type Register = keyof typeof registers;
 const names = Object.keys(registers) as Register[];
 
-/** Milliseconds for an answer. */
 const patience = 6000;
-/** Calls of each kind through each node at the same time. */
+/** Number of concurrent clients per node that update the registers. */
 const callersPerNode = 2;
 
-/** Monotonic, so that a clock that is set does no harm. */
+/** Uses a monotonic clock, so that changes to the system time have no effect. */
 const now = (): number => performance.now();
 
 interface Shown {
@@ -52,7 +54,7 @@ export class Clients {
 
   async logIn(password: string): Promise<void> {
     for (const { name, url } of this.nodes) this.sessions.set(name, await logIn(url, 'admin@pve', password));
-    // Without a document there is no digest.
+    // Create the documents first, because they have no digest until they exist.
     const first = this.session(this.nodes[0]?.name ?? '');
     await first.call('PUT', '/cluster/options', { keyboard: 'ja' });
     await first.call('POST', '/cluster/mapping/usb', registers.mapping.make);
@@ -62,20 +64,23 @@ export class Clients {
     for (const session of this.sessions.values()) session.close();
   }
 
-  /** Everybody at work until `rest`. */
+  /** Starts all clients. They run until `stop` is called. */
   work(): void {
     this.working = true;
     const callers = this.nodes.flatMap(({ name }) => Array.from({ length: callersPerNode }, () => name));
     this.crowd = Promise.all([...callers.map((node) => this.change(node)), this.race()]);
   }
 
-  /** Resolves when the last call has its answer, or none in time. */
+  /** Stops the clients. Resolves once every outstanding call has completed or timed out. */
   async rest(): Promise<void> {
     this.working = false;
     await this.crowd;
   }
 
-  /** Milliseconds until every node accepts a change and all show the same; rejects after `limit` ms. */
+  /**
+   * Waits until every node accepts a change and all nodes report the same state. Returns the elapsed time in
+   * ms, or rejects after `limit` ms.
+   */
   async converge(limit: number): Promise<number> {
     const begin = now();
     let state = '';
@@ -96,7 +101,7 @@ export class Clients {
     return now() - begin;
   }
 
-  /** What a node shows; undefined when it does not answer. */
+  /** Returns the registers and pools as seen by a node, or undefined if the node does not respond. */
   async shownBy(node: string, time = patience): Promise<Result | undefined> {
     const values = await Promise.all(names.map((register) => this.read(node, register, time)));
     const pools = await this.call<{ poolid: string }[]>(node, 'GET', '/pools', {}, time).catch(
@@ -114,12 +119,12 @@ export class Clients {
   private async change(node: string): Promise<void> {
     while (this.working) {
       const change = await this.step(node, this.random.pick(names), patience);
-      // A node that is down answers at once.
+      // Back off after a failure, because calls to a node that is down fail immediately.
       await sleep(change?.outcome === 'done' ? 5 : 50);
     }
   }
 
-  /** All nodes create the same pool at the same moment. */
+  /** Repeatedly tries to create the same pool through all nodes at once. */
   private async race(): Promise<void> {
     while (this.working) {
       const name = `pool${++this.count}`;
@@ -128,7 +133,7 @@ export class Clients {
     }
   }
 
-  /** Reads a register and changes what it has read. */
+  /** Reads a register and updates it with a compare-and-set on the digest that was read. */
   private async step(node: string, register: Register, time: number): Promise<Change | undefined> {
     const shown = await this.read(node, register, time);
     if (!shown) return undefined;

@@ -1,7 +1,9 @@
 /**
- * A node with an HA guest fails, and the guest runs elsewhere within 20 s: never on two nodes at once, and with every record that it has
- * reported as written. One power loss in each run of the tests; `./ryokan test cluster` makes 20 failovers, by every kind of fault.
- * RYOKAN_FAILOVERS sets their number.
+ * Fails the node that runs an HA guest. The guest must run on another node within 20 s, never run on two
+ * nodes at once, and keep every record that it reported as written.
+ *
+ * A normal test run covers one power loss. `./ryokan test cluster` runs 20 failovers across all kinds of
+ * faults. RYOKAN_FAILOVERS sets the number of failovers.
  */
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -21,7 +23,7 @@ import { Victim } from './faults.ts';
 
 const count = Number(process.env.RYOKAN_FAILOVERS ?? 1);
 const vmid = 1300;
-/** Seconds from the fault to the guest's process on another node. */
+/** Maximum time from the fault until the guest's process exists on another node. */
 const promise = 20;
 
 const folder = join(tmpdir(), `ryf-${process.pid}`);
@@ -35,7 +37,7 @@ const begin = performance.now();
 const log: string[] = [];
 const note = (text: string) => log.push(`${((performance.now() - begin) / 1000).toFixed(1)} s: ${text}`);
 
-/** Whether the guest has a process on a node, as the kernel knows it. */
+/** Returns true if the guest's cgroup on the node contains a process. */
 function runsOn(node: LabNode): boolean {
   const { v1, v2 } = cgroupMounts();
   const group = join(v1.cpu ?? v2?.path ?? '', controlGroupName(dataPaths(node.data), node.name));
@@ -47,7 +49,7 @@ function runsOn(node: LabNode): boolean {
 }
 const hosts = () => cluster.nodes.filter(runsOn);
 
-/** Looks all the time, so that not even a moment with two of them passes unseen. */
+/** Poll continuously, to catch even a brief moment in which the guest runs on two nodes. */
 let looks = 0;
 const doubles: string[] = [];
 const watching = setInterval(() => {
@@ -56,7 +58,7 @@ const watching = setInterval(() => {
   if (found.length > 1) doubles.push(found.map(({ name }) => name).join(' and '));
 }, 20);
 
-/** What a node says of the guest and of itself, for who reads the failure. */
+/** Logs a node's HA status and the end of its daemon log, to help diagnose a failed test. */
 async function noteStanding(node: LabNode): Promise<void> {
   note(await node.cli(['ha-manager', 'status', '--verbose']).catch(String));
   const daemon = await readFile(join(dataPaths(node.data).log, 'daemon.log'), 'utf8').catch(String);
@@ -117,7 +119,7 @@ interface Failure {
   heal(victim: Victim): Promise<unknown>;
 }
 
-/** Its watchdog has reset it. */
+/** Waits for the watchdog to reset the node, then powers the node on again. */
 async function switchOnAgain({ node }: Victim): Promise<void> {
   await waitFor(async () => (await node.state()) === 'off', {
     timeout: 30,
@@ -150,7 +152,7 @@ const failures: readonly Failure[] = [
   },
 ];
 
-/** What a guest has to outlive where it is. */
+/** Faults that the guest must survive without being moved to another node. */
 const disturbances: readonly Failure[] = [
   {
     name: 'has an etcd that stands still',

@@ -1,8 +1,12 @@
 /**
- * Three nodes whose parts fail one after the other, while callers change the same things through all of them. After each
- * fault the nodes have to agree within 5 s, and no promise made to a caller may be broken. One minute in each run of the tests,
- * `./ryokan test cluster` goes on for ten. RYOKAN_CLUSTER_SEED repeats the same decisions, RYOKAN_CLUSTER_SECONDS sets the length,
- * RYOKAN_CLUSTER_FAULTS limits them to those whose name matches.
+ * Injects faults into a three-node cluster, one at a time, while clients update the same documents through
+ * all nodes. After each fault, the nodes must converge within 5 s without violating any consistency
+ * guarantee.
+ *
+ * A normal test run takes one minute, and `./ryokan test cluster` takes ten. Environment variables:
+ * - RYOKAN_CLUSTER_SEED reproduces the random choices of an earlier run.
+ * - RYOKAN_CLUSTER_SECONDS sets the duration.
+ * - RYOKAN_CLUSTER_FAULTS is a regular expression that selects faults by name.
  */
 import { copyFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,7 +27,7 @@ const seed = Number(process.env.RYOKAN_CLUSTER_SEED ?? Math.floor(Date.now() / 8
 const seconds = Number(process.env.RYOKAN_CLUSTER_SECONDS ?? 60);
 const isLong = seconds > 120;
 const wanted = new RegExp(process.env.RYOKAN_CLUSTER_FAULTS ?? '');
-/** Milliseconds from the end of a fault. */
+/** Maximum time for the nodes to converge after a fault ends. */
 const agreement = 5000;
 
 const folder = join(tmpdir(), `ryc-${process.pid}`);
@@ -55,7 +59,7 @@ async function round(fault: Fault, log: string[]): Promise<void> {
   await fault.heal();
   note('healed');
   const agreed = clients.converge(agreement);
-  // Its result counts after the others have ended.
+  // Avoid an unhandled rejection. The result is awaited after the clients have stopped.
   agreed.catch(() => undefined);
   await clients.rest();
   note(`agreement after ${Math.round(await agreed)} ms`);
@@ -84,7 +88,7 @@ test(
     process.stdout.write(
       `${log.join('\n')}\n${done.length} of ${clients.history.changes.length} changes done\n`,
     );
-    // Else the callers have done nothing but fail.
+    // Make sure that the test did not pass just because all calls failed.
     for (const { name } of cluster.nodes)
       expect(done.filter(({ node }) => node === name).length).toBeGreaterThan(seconds);
   },
@@ -98,7 +102,7 @@ test('a backup that is restored on one node becomes the configuration of all', a
   const before = await clients.shownBy(first.name);
   const [backup] = configBackups(dataPaths(first.data).configBackups);
   await victim.ryokan('down');
-  // As of this moment; the daily one is from before the cluster.
+  // Copy the current database, because the daily backup predates the cluster.
   const file = join(folder, 'config-today.db');
   await copyFile(dataPaths(first.data).configDb, file);
   expect(backup).toMatchObject({ reason: 'daily' });

@@ -1,4 +1,7 @@
-/** What can go wrong in a cluster of ./ryokan lab, made for real: killed and halted processes, cut links, a full disk, power losses. */
+/**
+ * Injects real faults into a `./ryokan lab` cluster: killed and paused processes, network partitions, a full
+ * disk and power loss.
+ */
 import { join } from 'node:path';
 import { addressOf, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
@@ -11,10 +14,10 @@ import { sleep } from '../support/node/wait.ts';
 
 export interface Fault {
   readonly name: string;
-  /** Seconds that it lasts. */
+  /** Duration of the fault in seconds. */
   readonly lasts: number;
   inject(): Promise<unknown>;
-  /** Resolves when nothing is broken any more. */
+  /** Reverts the fault. Resolves once everything works again. */
   heal(): Promise<unknown>;
 }
 
@@ -25,7 +28,7 @@ const programs = {
 } as const;
 type Program = keyof typeof programs;
 
-/** One node of the lab as the host sees it. */
+/** A lab node that faults are injected into from the host. */
 export class Victim {
   readonly machine: Machine;
 
@@ -40,7 +43,7 @@ export class Victim {
     return this.node.name;
   }
 
-  /** Its processes, all or those of one program, as the host numbers them. */
+  /** Returns the host PIDs of the node's processes, optionally limited to one program. */
   processes(program?: Program): number[] {
     return processesOf(this.machine).filter((pid) => program === undefined || runs(pid, program));
   }
@@ -49,17 +52,17 @@ export class Victim {
     for (const pid of this.processes(program)) signal(pid, name);
   }
 
-  /** Starts the daemon again, as systemd would. */
+  /** Restarts the daemon, as systemd would. */
   async up(): Promise<void> {
     await this.ryokan('up', '--detach');
   }
 
-  /** Runs `./ryokan` on it. */
+  /** Runs `./ryokan` on the node. */
   ryokan(...args: readonly string[]): Promise<string> {
     return this.machine.run(inProject('ryokan'), [...args, '--data', this.node.data], 120_000);
   }
 
-  /** Loses what comes from these nodes, until `hear`. */
+  /** Drops all incoming packets from the given nodes until `restoreTraffic` is called. */
   async ignore(others: readonly Victim[]): Promise<void> {
     const rules = others.map(({ name }) => `add rule inet fault input ip saddr ${addressOf(name)} drop`);
     await this.nft([
@@ -73,7 +76,7 @@ export class Victim {
     await this.nft(['add table inet fault', 'delete table inet fault']);
   }
 
-  /** Puts etcd's data on a file system that is full, until `giveRoom`. */
+  /** Moves etcd's data to a full file system until `freeDiskSpace` is called. */
   async fillDisk(): Promise<void> {
     await this.moveEtcd(async (folder) => {
       await this.shell(
@@ -89,7 +92,7 @@ export class Victim {
 
   async giveRoom(): Promise<void> {
     await this.shell('rm -f "$1/filler"', this.folder);
-    // It starts again by itself, with all that it had.
+    // Wait for the node to restart etcd with its existing data.
     for (let i = 0; i < 150 && this.processes('etcd').length === 0; i++) await sleep(100);
     await this.moveEtcd((folder) =>
       this.shell(
@@ -103,7 +106,10 @@ export class Victim {
     return join(this.node.data, 'etcd');
   }
 
-  /** While the daemon is held, nobody starts etcd on half of its data. */
+  /**
+   * Kills etcd and runs `work` on its data directory. The daemon is paused meanwhile, so that it cannot
+   * restart etcd on partially moved data.
+   */
   private async moveEtcd(work: (folder: string) => Promise<unknown>): Promise<void> {
     this.send('SIGSTOP', 'daemon');
     try {
@@ -124,13 +130,19 @@ export class Victim {
   }
 }
 
-/** Programs of Node.js have their script as the second word, or a title of their own. */
+/**
+ * Returns true if the process runs the given program. A Node.js program appears either as a script argument
+ * or under its own process title.
+ */
 const runs = (pid: number, program: Program): boolean =>
   commandLine(pid)
     .slice(0, 3)
     .some((word) => programs[program].test(word));
 
-/** Every kind of fault once, in random order, each on random nodes. `long`: seconds for which a node stands still. */
+/**
+ * Returns each kind of fault once, in random order and on random nodes. `pauseSeconds` is the duration of the
+ * faults that pause processes.
+ */
 export function faultsFor(victims: readonly Victim[], random: Random, long: number): Fault[] {
   const shuffled = <T>(values: readonly T[]): T[] =>
     values
@@ -223,7 +235,7 @@ export function faultsFor(victims: readonly Victim[], random: Random, long: numb
   });
 }
 
-/** Nobody but the node itself starts it again. */
+/** Waits for the node to restart the program without outside help. */
 async function running(victim: Victim, program: Program): Promise<void> {
   for (const end = Date.now() + 15_000; victim.processes(program).length === 0; await sleep(50))
     if (Date.now() > end) throw new Error(`${victim.name} does not start its ${program} again`);

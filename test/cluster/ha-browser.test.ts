@@ -1,4 +1,7 @@
-/** A new user's way in the browser on `./ryokan lab`: migrates a VM, puts it under high availability, and watches it return after its node was killed. */
+/**
+ * Browser walkthrough on `./ryokan lab`, as a new user would do it: migrate a VM, put it under HA, and watch
+ * it recover after its node is killed.
+ */
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -91,10 +94,11 @@ test('a VM is migrated, put under high availability, and returns after its node 
   await screenshot(page, 'ha/1-add');
   await page.getByRole('dialog').getByRole('button', { name: 'Add', exact: true }).click();
   const row = page.getByRole('row').filter({ hasText: 'web' });
-  // Both its state and the requested one.
+  // Both the current state and the requested state must be "Started".
   const isStarted = () => row.getByText('Started', { exact: true }).nth(1).waitFor({ timeout: 30_000 });
   await row.getByText('pve2').waitFor({ timeout: 30_000 });
-  // Until then its node may run it without a guard, and nobody can prove that it has ended there.
+  // Until the guest is shown as started, its node may be running it without a guard, and the cluster could
+  // not prove that it has stopped there.
   await isStarted();
   await screenshot(page, 'ha/2-protected');
 

@@ -1,9 +1,10 @@
 /**
- * Checks what clients of a cluster have seen, in the style of Jepsen. Each change of a register is a compare-and-set that
- * writes a value nobody else writes, so the changes that took effect form one chain, from the last value back to the first.
+ * Jepsen-style consistency checker for the history recorded by cluster clients. Each change to a register is
+ * a compare-and-set that writes a unique value, so the changes that took effect form a single chain from the
+ * last value back to the first.
  */
 
-/** Times in milliseconds of one clock. */
+/** A recorded call. All times are in milliseconds on the same clock. */
 interface Call {
   readonly node: string;
   readonly begin: number;
@@ -12,12 +13,15 @@ interface Call {
 
 export interface Change extends Call {
   readonly register: string;
-  /** The value that the caller had read, and whose digest it sent. */
+  /** The value that the client had read, and whose digest it sent. */
   readonly from: string;
   readonly to: string;
-  /** `unknown`: there was no answer, or one that leaves open whether it took effect. */
+  /**
+   * `unknown` means that there was no response, or that the response does not say whether the change took
+   * effect.
+   */
   readonly outcome: 'done' | 'refused' | 'unknown';
-  /** What the answer said, unless it was done. */
+  /** Error message, if the change did not succeed. */
   readonly reason?: string;
 }
 
@@ -26,7 +30,7 @@ export interface Read extends Call {
   readonly value: string;
 }
 
-/** Creation of something with a name that only one can have. */
+/** An attempt to create an object whose name must be unique. */
 export interface Creation extends Call {
   readonly name: string;
   readonly outcome: 'done' | 'refused' | 'unknown';
@@ -39,19 +43,19 @@ export interface History {
   readonly creations: readonly Creation[];
 }
 
-/** What every node shows in the end. */
+/** The final state, which all nodes agree on. */
 export interface Result {
   readonly registers: Readonly<Record<string, string>>;
   readonly names: ReadonlySet<string>;
 }
 
-/** One violated promise with the calls that prove it. */
+/** A violated guarantee, with the calls that prove the violation. */
 export interface Violation {
   readonly what: string;
   readonly proof: readonly (Change | Read | Creation)[];
 }
 
-/** Before the first change. */
+/** Value of a register before the first change. */
 export const initial = '';
 
 export function violations(history: History, result: Result): Violation[] {
@@ -88,7 +92,7 @@ function inRegister(history: History, register: string, last: string): Violation
   return found;
 }
 
-/** Places of the values that took effect; the first has 0. */
+/** Maps each value that took effect to its position in the chain, starting at 0. */
 function chainTo(changes: readonly Change[], last: string): Map<string, number> {
   const byValue = new Map(changes.map((change) => [change.to, change]));
   const values = [last];
@@ -96,7 +100,10 @@ function chainTo(changes: readonly Change[], last: string): Map<string, number> 
   return new Map(values.reverse().map((value, place) => [value, place]));
 }
 
-/** What a node has acknowledged or shown, it shows from then on; and changes take effect in the order in which they were made. */
+/**
+ * Checks ordering. A node must never return a value older than one it has already acknowledged or returned,
+ * and changes must take effect in real-time order.
+ */
 function outOfOrder(
   register: string,
   chain: ReadonlyMap<string, number>,
@@ -110,7 +117,10 @@ function outOfOrder(
     ...reads.map((call) => ({ call, place: chain.get(call.value) ?? 0, scopes: [call.node] })),
   ];
   const ended = [...calls].sort((a, b) => a.call.end - b.call.end);
-  /** The newest value of each scope so far. A read may be older than what another node has shown. */
+  /**
+   * Newest value seen so far in each scope. Reads are scoped per node, because a read may lag behind other
+   * nodes.
+   */
   const newest = new Map<string, (typeof calls)[number]>();
   const found: Violation[] = [];
   let next = 0;
@@ -145,7 +155,10 @@ function inNames(creations: readonly Creation[], names: ReadonlySet<string>): Vi
   return found;
 }
 
-/** For the message of a failed test: the violations, each with its calls in their order, times from `start` on. */
+/**
+ * Formats violations for a test failure message. Each lists its calls in chronological order, with times
+ * relative to `start`.
+ */
 export function describe(found: readonly Violation[], start: number, most = 10): string {
   const seconds = (time: number) => ((time - start) / 1000).toFixed(3).padStart(8);
   const line = (call: Violation['proof'][number]): string => {

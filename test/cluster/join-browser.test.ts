@@ -1,6 +1,7 @@
 /**
- * A cluster made in the browser: root creates it on one node, copies the join information to the other, and sees there what stands in
- * the way before anything changes. In English and Japanese, with pictures.
+ * Forms a cluster in the browser. Root creates the cluster on one node and pastes the join information into
+ * the other, which reports any problems before changing anything. Runs in English and Japanese and takes
+ * screenshots.
  */
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +17,7 @@ import { projectRoot } from '../support/node/node.ts';
 const folder = join(tmpdir(), `ryb-${process.pid}`);
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
-/** Of root on the lab's machines alone, which have a file of their own for it. */
+/** Root password of the lab machines only. They get their own shadow file for it. */
 const password = 'root of the lab';
 const long = { timeout: 90_000 };
 
@@ -63,7 +64,7 @@ async function logIn(page: Page): Promise<void> {
 const dialogOf = (page: Page) => page.getByRole('dialog');
 const submit = (page: Page) => dialogOf(page).locator('button.pf-m-primary').click();
 
-/** A new text each time. */
+/** Returns the join information, which is different each time. */
 async function joinInformation(page: Page, button: string): Promise<string> {
   await page.getByRole('button', { name: button }).first().click();
   const text = (await dialogOf(page).locator('pre').textContent(long)) ?? '';
@@ -84,7 +85,7 @@ test('one node creates a cluster, the other joins with its join information', as
   await submit(page);
   await page.getByText('office').first().waitFor(long);
   const old = await joinInformation(page, 'Join information');
-  // Only the newest five tokens are valid.
+  // Invalidate the old token. Only the five newest tokens are valid.
   for (let count = 0; count < 5; count++) await first.cli(['pvecm', 'token']);
   const info = await joinInformation(page, 'Join information');
   const { fingerprint } = JSON.parse(atob(info.trim())) as { readonly fingerprint: string };
@@ -120,7 +121,7 @@ test('one node creates a cluster, the other joins with its join information', as
     await picture('conflict');
     if (locale !== 'ja-JP') continue;
     await submit(other);
-    // The logins of this node are those of the cluster now.
+    // Log in again, because the node uses the cluster's authentication after joining.
     await logIn(other);
     await other.getByRole('link', { name: 'pve1' }).first().waitFor(long);
     await picture('joined');

@@ -1,6 +1,7 @@
 /**
- * A node that loses its power at any moment of its join, or while it receives its vote: the cluster works on, and the node is a
- * whole member after it has been switched on again, at most by repeating the command.
+ * Cuts a node's power at various points while it joins or is promoted to a voter. The cluster must keep
+ * working, and the node must become a full member once it is powered on again, at worst by repeating the join
+ * command.
  */
 import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +16,10 @@ const folder = join(tmpdir(), `ryj-${process.pid}`);
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 const soon = { timeout: 60_000, interval: 250 };
-/** Milliseconds from the beginning of the join; one takes about two seconds, and the vote comes some seconds later. */
+/**
+ * Delays in ms from the start of the join. A join takes about two seconds, and the promotion to voter follows
+ * a few seconds later.
+ */
 const moments = [50, 400, 800, 1200, 1800, 3000, 6000];
 
 let first: LabNode;

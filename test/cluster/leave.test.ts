@@ -1,4 +1,7 @@
-/** Each of three nodes leaves the cluster in turn, the leader of etcd among them: the other two work on, and it joins again. */
+/**
+ * Each of three nodes, including the etcd leader, leaves the cluster in turn. The other two must keep
+ * working, and the node must be able to rejoin.
+ */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
@@ -11,7 +14,10 @@ const folder = join(tmpdir(), `ryl-${process.pid}`);
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 const soon = { timeout: 60_000, interval: 250 };
-/** Milliseconds for which changes may have to wait while votes move: members of etcd start anew, one after the other. */
+/**
+ * Maximum time for which writes may stall while the voters change, because the etcd members restart one at a
+ * time.
+ */
 const longestPause = 15_000;
 
 let nodes: readonly LabNode[];
@@ -29,7 +35,10 @@ const voters = async (node: LabNode) =>
     .flatMap(({ name, started }) => (started === 1 ? name : []))
     .sort();
 
-/** The longest time (ms) without an accepted change on `node` until `work` is done and one more was accepted. */
+/**
+ * Writes to `node` repeatedly until `work` is done and a write has succeeded. Returns the longest interval
+ * without a successful write, in ms.
+ */
 async function longestWait(node: LabNode, work: Promise<unknown>): Promise<number> {
   let isDone = false;
   const end = work.finally(() => {
@@ -59,7 +68,7 @@ test.each([2, 1, 0, 2, 1, 0])('node %i leaves, the others work on, and it joins 
   const pause = await longestWait(one, leaver.cli(['pvecm', 'leave']));
   process.stdout.write(`${leaver.name} left; changes waited ${Math.round(pause)} ms at most\n`);
   expect(pause).toBeLessThan(longestPause);
-  // Two nodes have one vote, and either makes changes.
+  // A two-node cluster has a single voter, and both nodes accept writes.
   await vi.waitFor(async () => expect(await voters(other)).toHaveLength(1), soon);
   await other.cli(['pvesh', 'set', '/cluster/options', '--description', `without ${leaver.name}`]);
   expect(await get(leaver, '/cluster/config/standing')).toMatchObject({ state: 'alone' });

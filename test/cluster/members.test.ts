@@ -1,6 +1,7 @@
 /**
- * Members that renew their certificates, move, fail on one of two networks, boot alone, are removed while they are off, and come back.
- * The cluster works on, and each is a whole member again.
+ * Tests membership events: certificate renewal, address change, failure of one of two networks, booting
+ * without quorum, removal while powered off, and rejoining. The cluster must keep working, and each node must
+ * end up as a full member.
  */
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +19,7 @@ const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 const soon = { timeout: 60_000, interval: 250 };
 const all = ['pve1', 'pve2', 'pve3', 'pve4'];
-/** Four nodes have three votes. */
+/** A four-node cluster has three voters. */
 const voting = all.slice(0, 3);
 
 let nodes: readonly LabNode[];
@@ -40,7 +41,7 @@ afterAll(() => lab('down'));
 const get = async <T>(node: LabNode, path: string) =>
   JSON.parse(await node.cli(['pvesh', 'get', path, '--output-format', 'json'])) as T;
 
-/** Waits until these vote and no others. */
+/** Waits until exactly these nodes are voters. */
 const voters = (names = voting) =>
   vi.waitFor(async () => {
     const rows = await get<{ name: string; started: number }[]>(first, '/cluster/config/voters');
@@ -48,7 +49,10 @@ const voters = (names = voting) =>
   }, soon);
 
 let count = 0;
-/** Each node makes a change that all others show, and answers the calls of the others. */
+/**
+ * Checks that a change made on each node reaches all others, and that each node can forward calls to the
+ * others.
+ */
 async function works(members: readonly LabNode[] = nodes): Promise<void> {
   for (const node of members) {
     const value = `change ${++count} on ${node.name}`;
@@ -120,7 +124,7 @@ test('a node that was off at a removal does not let the removed one in', async (
   await second.start();
   await voters();
   expect(await tries).not.toContain('let in');
-  // It votes again at once, with the trust of now.
+  // The node becomes a voter again right away, using the current set of trusted certificates.
   await vi.waitFor(async () => expect(await reads(copy, second)).toContain('refused'), {
     ...soon,
     timeout: 15_000,
@@ -129,7 +133,10 @@ test('a node that was off at a removal does not let the removed one in', async (
   rmSync(fourth.data, { recursive: true });
 });
 
-/** Calls for a node without power end with the status that clients know, before and after the others have noticed it. */
+/**
+ * Checks that calls to a powered-off node fail quickly with status 595, as clients expect, both before and
+ * after the other nodes notice the outage.
+ */
 async function isGone({ name }: LabNode): Promise<void> {
   const admin = await logIn(first.url ?? '', 'admin@pve', new LabCluster(folder).password ?? '');
   for (const limit of [7000, 7000, 3000]) {
@@ -140,7 +147,10 @@ async function isGone({ name }: LabNode): Promise<void> {
   admin.close();
 }
 
-/** Whether etcd at `node` answers to who has these certificates, asked again and again for so long. */
+/**
+ * Probes etcd on `node` with the certificates in `pki`, repeating for `seconds`. Returns the outcome of each
+ * attempt.
+ */
 async function reads(pki: string, node: LabNode, seconds = 0): Promise<string[]> {
   const file = (name: string) => join(pki, 'cluster', name);
   const args = ['s_client', '-connect', `10.99.0.${node.name.slice(3)}:2379`, '-ign_eof'];

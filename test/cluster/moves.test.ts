@@ -1,4 +1,7 @@
-/** Guests that leave a node: by bulk actions, by its maintenance, by rules, as backups; and those that go on from their replicas. */
+/**
+ * Tests guests that leave a node through bulk actions, maintenance mode, HA rules or backups, and guests that
+ * recover from their replicas.
+ */
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,7 +29,7 @@ const node = (name: string): LabNode => cluster.nodes.find((one) => one.name ===
 const get = async <T>(at: string, path: string): Promise<T> =>
   JSON.parse(await node(at).cli(['pvesh', 'get', path, '--output-format', 'json'])) as T;
 
-/** Where guests are, and that they run. */
+/** Waits until each guest is running on the given node. */
 async function untilOn(
   wanted: Readonly<Record<number, string>>,
   asked = 'pve3',
@@ -47,7 +50,7 @@ async function untilOn(
   });
 }
 
-/** Until the backup of a VM has begun. */
+/** Waits until the backup of a VM has started. */
 async function untilBackedUp(at: string, vmid: number): Promise<void> {
   const config = () => get<{ lock?: string }>(at, `/nodes/${at}/qemu/${vmid}/config`);
   const isLocked = async () => (await config()).lock === 'backup';
@@ -118,7 +121,7 @@ test('HA moves its guests on request and away from maintenance, and brings them 
   );
   await node('pve1').cli(['qm', 'migrate', '1401', 'pve3', '--online', '1']);
   await untilOn({ 1400: 'pve1', 1401: 'pve3' });
-  // A guest that is being backed up moves afterwards.
+  // A guest that is being backed up is migrated after the backup finishes.
   const disk = join(shared, 'images/1401/vm-1401-disk-0.raw');
   await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=10']);
   const backup = node('pve3').cli(['vzdump', '1401', '--storage', 'local', '--bwlimit', '1500']);
@@ -159,7 +162,7 @@ test('the check of a migration names guests that rules keep apart, or together',
   await node('pve1').cli(['ha-manager', 'rules', 'remove', 'pair']);
 });
 
-/** The certificate by which software in the guest knows its TPM. */
+/** Extracts part of the certificate by which guest software identifies its TPM. */
 function tpmCertificate(state: Buffer): Buffer {
   const manufacturer = state.indexOf('Ryokan');
   expect(manufacturer).toBeGreaterThan(0);
@@ -209,7 +212,10 @@ test('TPM, cloud-init, firewall and connections of a VM move with it, by the net
   await node('pve1').cli(['pvesh', 'set', '/cluster/options', '--delete', 'migration']);
 });
 
-/** A file system whose volumes have snapshots, in the mount namespace of the node; gives its folder. */
+/**
+ * Mounts a Btrfs file system, which supports snapshots, in the node's mount namespace. Returns the mount
+ * point.
+ */
 async function mountPool(name: string): Promise<string> {
   const pool = join(node(name).data, 'storage/pool');
   const machine = new Machine(name, folder);

@@ -1,4 +1,4 @@
-/** Nodes of two releases in one cluster: upgraded one after the other, while it is used through all of them. */
+/** Tests a rolling upgrade. Nodes of two releases share one cluster, which stays in use through all nodes. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { ownFeatures } from '../../packages/server/src/cluster/features.ts';
@@ -21,7 +21,10 @@ const soon = { timeout: 40_000, interval: 250 };
 
 afterAll(() => Promise.all([...nodes, newcomer].map((node) => node.stop())));
 
-/** Each node shows the guests and the state of all, accepts a change that all then show, and asks each other. */
+/**
+ * Checks that each node reports the guests and the state of all nodes, accepts a change that reaches all
+ * nodes, and can forward calls to the others.
+ */
 async function works(): Promise<void> {
   for (const node of nodes) {
     const online = async () =>

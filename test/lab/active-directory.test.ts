@@ -1,6 +1,7 @@
 /**
- * A realm of type ad against a real Active Directory (Samba's): TLS, logins by both names, what is refused and why, syncs.
- * In the lab: making the domain takes half a minute, and its ports are fixed.
+ * Tests a realm of type `ad` against a real Active Directory (Samba): TLS, login by account name and by UPN,
+ * error messages and sync. This is a lab test because provisioning the domain takes 30 s and uses fixed
+ * ports.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
@@ -30,7 +31,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
       );
     await directory.tool('group', 'add', 'staff');
     await directory.tool('group', 'addmembers', 'staff', 'ann,bob');
-    // A name of logins that differs from the account's.
+    // Give bob a userPrincipalName that differs from the account name.
     await directory.tool('user', 'rename', 'bob', `--upn=robert@${domain}`);
     await directory.tool('user', 'disable', 'carl');
     node = await startNode();
@@ -51,7 +52,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
     bind_dn: `CN=reader,CN=Users,${base}`,
     password: passwordOf('reader'),
     sync_attributes: 'email=mail,firstname=givenName,lastname=sn',
-    // Without the groups that come with every domain, whose names have blanks: each would be a warning.
+    // Exclude the built-in groups. Their names contain spaces, so each would cause a warning.
     filter: '(!(isCriticalSystemObject=TRUE))',
     group_filter: '(cn=staff)',
   });
@@ -101,7 +102,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
 
   it('lets in by the name of the account, and nobody who is switched off there', async () => {
     await logInAs('ann@corp', passwordOf('ann'));
-    // Also when the name of logins is another one.
+    // The account name works even if the userPrincipalName is different.
     await logInAs('bob@corp', passwordOf('bob'));
     await expect(logInAs('ann@corp', passwordOf('bob'))).rejects.toThrow();
     await expect(logInAs('ann@corp', '')).rejects.toThrow();

@@ -1,6 +1,7 @@
 /**
- * Ansible's Proxmox modules (community.general, as Debian ships it) against a running node: each play twice, where the
- * second run must change nothing. The plays stand in test/integration/clients/ansible. Some 80 s: Ansible is slow, therefore in the lab.
+ * Runs Ansible's Proxmox modules (community.general, as shipped by Debian) against a running node. Each play
+ * in test/integration/clients/ansible runs twice, and the second run must change nothing. This is a lab test
+ * because Ansible is slow (about 80 s).
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -54,7 +55,10 @@ afterAll(async () => {
   if (folder) await rm(folder, { recursive: true });
 });
 
-/** Debian's own Python for modules and control; no certificates from the environment, they would win over `false`. */
+/**
+ * Returns the environment for Ansible, which runs on Debian's own Python. CA bundle variables are removed
+ * because they would override the setting that disables certificate verification.
+ */
 function environment(): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {
     ...process.env,
@@ -71,7 +75,9 @@ function environment(): NodeJS.ProcessEnv {
   return env;
 }
 
-/** Runs a play and gives each task's result by the task's name; fails with what a failed task said. */
+/**
+ * Runs a play and returns the results keyed by task name. Fails the test with the message of any failed task.
+ */
 async function play(
   name: string,
   more: Readonly<Record<string, unknown>> = {},
@@ -102,7 +108,7 @@ interface Inventory {
   readonly hosts: HostVariables;
 }
 
-/** What the inventory plugin makes of the node. */
+/** Returns the inventory that the Proxmox inventory plugin builds for the node. */
 async function inventory(): Promise<Inventory> {
   const [user = '', id = ''] = (facts.token ?? '').split('!');
   const { stdout } = await run(
@@ -125,7 +131,7 @@ async function inventory(): Promise<Inventory> {
   return { groups, hosts: meta.hostvars };
 }
 
-/** Tasks that say they have changed something. */
+/** Returns the names of the tasks that reported a change. */
 const changed = (results: ReadonlyMap<string, TaskResult>): string[] =>
   [...results].filter(([, one]) => one.changed).map(([task]) => task);
 
@@ -170,7 +176,7 @@ test('the inventory has the guests as hosts, in groups, with their settings as f
 });
 
 test('changes, power, rollback and questions, with an API token', async () => {
-  // The module gives a guest 30 s to go down, so it has to listen to its power button by then.
+  // The module allows 30 s for a shutdown, so wait until the guest has booted and handles the power button.
   await inGuest(node.guestSocket(200, 'serial0'), 'true');
   const seen = await play('change');
   expect(await admin.get(`${node.path}/qemu/202/config`)).toMatchObject({ cores: 3, name: 'copy' });

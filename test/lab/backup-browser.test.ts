@@ -1,4 +1,7 @@
-/** Backups as people use them in the Web UI: back up, save single files, restore over the guest, verify, and a job that tests. */
+/**
+ * Browser tests for backups: creating a backup, downloading single files, restoring over the guest,
+ * verifying, and a job that runs boot tests.
+ */
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
@@ -56,7 +59,10 @@ afterAll(async () => {
 });
 
 const config = () => admin.get<Record<string, string>>(`${node.path}/qemu/${vmid}/config`);
-/** Opens the menu of the newest backup: a deduplicated one, unless `name` says otherwise. */
+/**
+ * Chooses an item in the menu of the newest backup that matches `name`. The default matches deduplicated
+ * backups.
+ */
 async function choose(item: string, name = /^Actions for \d{4}-/): Promise<void> {
   await page.getByRole('button', { name }).first().click();
   await page.getByRole('menuitem', { name: item, exact: true }).click();
@@ -138,7 +144,7 @@ test('a job tests the newest backups, and the page says what is missing', async 
   await pressInDialog(page, 'Add');
   await page.getByRole('button', { name: /^Actions for/ }).click();
   await page.getByRole('menuitem', { name: 'Run now' }).click();
-  // Compared with its checksums alone: the guest has no agent that could report that it is up.
+  // The job only verifies checksums, because the guest has no agent to report a successful boot.
   const status = await waitFor(
     async () => {
       const [task] = await admin.get<{ type: string; status?: string }[]>(`${node.path}/tasks`);

@@ -1,6 +1,6 @@
 /**
- * A Debian that writes numbered, checksummed records to its file system all the time, and what its backups have of them.
- * Two boots of some 60 s, therefore in the lab.
+ * Checks backup consistency with a Debian guest that continuously writes numbered, checksummed records to its
+ * file system. This is a lab test because it needs two boots of about 60 s each.
  */
 import { createHash } from 'node:crypto';
 import { mkdtemp, open, rm } from 'node:fs/promises';
@@ -20,12 +20,15 @@ let admin: ApiSession;
 let folder: string;
 
 const vmid = 520;
-/** `NUMBER TEXT SHA-256 of both`, each on the disk before the next one begins. */
+/**
+ * Shell script that appends records of the form `NUMBER TEXT CHECKSUM`, where the checksum is the SHA-256 of
+ * the first two fields. Each record is synced to disk before the next is written.
+ */
 const writer = `n=0; while :; do n=$((n+1)); line="$n $RANDOM"; sum=$(printf %s "$line" | sha256sum)
 echo "$line \${sum%% *}" >>/var/records; sync /var/records; echo $n >/run/written; done`;
 
 const inGuest = (script: string) => shell({ session: admin, path: `${node.path}/qemu/${vmid}` }, script);
-/** Number of the last record that is safe. */
+/** Returns the number of the last record that was synced to disk. */
 const written = async () => Number(await inGuest('cat /run/written'));
 
 beforeAll(async () => {
@@ -50,7 +53,7 @@ beforeAll(async () => {
   });
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
   await untilAgentAnswers({ session: admin, path: `${node.path}/qemu/${vmid}` }, 900);
-  // In a file: systemd would replace the variables of a command.
+  // Run the script from a file, because systemd would expand the variables in a command line.
   await inGuest(`cat >/run/writer <<'END'\n${writer}\nEND\nsystemd-run --unit=records bash /run/writer`);
   await waitFor(async () => (await written().catch(() => 0)) > 5, {
     timeout: 120,
@@ -63,7 +66,10 @@ afterAll(async () => {
   if (folder) await rm(folder, { recursive: true });
 });
 
-/** Backs up while the guest writes; gives the backup and the number of the last record before it. */
+/**
+ * Backs up the guest while it is writing. Returns the backup's volume ID and the number of the last record
+ * written before the backup started.
+ */
 async function backUp(storage: string): Promise<{ readonly volid: string; readonly before: number }> {
   const before = await written();
   await admin.run('POST', `${node.path}/vzdump`, { vmid, storage }, 600);
@@ -74,7 +80,7 @@ async function backUp(storage: string): Promise<{ readonly volid: string; readon
   return { volid: list.sort((a, b) => a.ctime - b.ctime).at(-1)?.volid ?? '', before };
 }
 
-/** Restores a backup; gives the records in it. The file system has to be clean. */
+/** Restores a backup, asserts that its file system is clean and returns the records in it. */
 async function recordsIn(volid: string): Promise<string[]> {
   const copy = vmid + 1;
   await admin.run('POST', `${node.path}/qemu`, { vmid: copy, archive: volid, unique: 1 }, 600);
@@ -83,7 +89,7 @@ async function recordsIn(volid: string): Promise<string[]> {
   const disk = join(node.dataDir, 'storage/images', scsi0.replace(/^local:|,.*$/g, ''));
   await run('qemu-img', ['convert', '-O', 'raw', disk, image]);
   const root = `${image}?offset=${await secondPartition(image)}`;
-  // Nothing to repair, and no journal that has to be replayed.
+  // The file system must need neither repair nor journal replay.
   const { stdout } = await run('e2fsck', ['-f', '-n', root]);
   expect(stdout).not.toMatch(/recovery|journal|errors/i);
   const { stdout: text } = await run('debugfs', ['-R', 'cat /var/records', root]);
@@ -92,7 +98,7 @@ async function recordsIn(volid: string): Promise<string[]> {
   return text.trimEnd().split('\n');
 }
 
-/** Its first byte. */
+/** Returns the byte offset of the second partition in the image's MBR. */
 async function secondPartition(image: string): Promise<number> {
   const disk = await open(image, 'r');
   try {

@@ -1,6 +1,6 @@
 /**
- * The storage that keeps what a guest overwrites during its backup stops responding: the guest waits for 45 s at most, and goes on while
- * the backup fails.
+ * Tests a fleecing storage that stops responding during a backup. The guest must block for at most 45 s and
+ * then continue, while the backup fails.
  */
 import { chmod, copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -74,7 +74,8 @@ test.each(['store', 'local'])(
     try {
       const send = 'dd if=/dev/zero of=/dev/sda bs=1M count=1 seek=8 conv=fsync; echo wr""itten\n';
       await onSerial(console, /written/, { send, timeout: 120 });
-      // The backup would like to give the disk back by now, for which QEMU had to wait for the storage.
+      // By now the backup needs to stop fleecing, which would block QEMU on the frozen storage. Check that
+      // the guest stays responsive.
       for (let time = 0; time < 24; time += 3) {
         await sleep(3000);
         expect(await inGuest(console, 'echo alive')).toBe('alive');

@@ -1,7 +1,9 @@
 /**
- * Cloud-init for real: a Debian whose cloud-init takes user, key, host name, network and name service from the image
- * that the node makes, read back through the guest agent of that Debian. Three boots of some 60 s, therefore in the
- * lab. The first boot serves all tests of the agent too.
+ * Tests cloud-init with a real Debian guest, which takes its user, SSH key, host name, network and DNS
+ * settings from the image that the node generates. The results are read through the guest agent.
+ *
+ * This is a lab test because it needs three boots of about 60 s each. The guest agent tests reuse the first
+ * boot.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testCacheDir } from '../support/images/asset-cache.ts';
@@ -21,7 +23,7 @@ import {
 
 let node: TestNode;
 let admin: ApiSession;
-/** The bridge's network, `10.77.0`. */
+/** First three octets of the bridge's network, such as `10.77.0`. */
 let network: string;
 
 const cores = 2;
@@ -68,14 +70,14 @@ beforeAll(async () => {
 afterAll(() => node?.stop());
 
 /**
- * Starts a guest and waits until its cloud-init has done what it does. Emulated, and beside others, that takes minutes.
+ * Starts a guest and waits for cloud-init to finish. This can take minutes under emulation on a busy machine.
  */
 async function boot(vmid: number): Promise<void> {
   await admin.run('POST', qemu(vmid, '/status/start'));
   await untilAgentAnswers(guest(vmid), 900);
   const status = await waitFor(
     async () => {
-      // Emulated, a booting guest may well be too busy for its agent to answer in time.
+      // Under emulation, a booting guest may be too busy for its agent to respond in time.
       const text = await inGuest(vmid, 'cloud-init status --long || true').catch((error: Error) => {
         if (/it may be busy/.test(error.message)) return '';
         throw error;

@@ -1,6 +1,7 @@
 /**
- * A Debian with systemd as an unprivileged container, from `ryokan template build` to a clean shutdown. Building it
- * takes minutes, therefore in the lab; test/integration/containers/lifecycle.test.ts and its neighbours do the same with busybox.
+ * Tests an unprivileged Debian container with systemd, from `ryokan template build` to a clean shutdown. This
+ * is a lab test because building the template takes minutes. test/integration/containers/lifecycle.test.ts
+ * and related files cover the same steps with BusyBox.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ContainerLab, openContainerLab } from '../support/containers/containers.ts';

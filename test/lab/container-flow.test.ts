@@ -1,6 +1,7 @@
 /**
- * A Debian container's whole life, the same four times: in the browser, by `pct`, by REST and by proxmoxer. Minutes,
- * since a Debian boots seven times or so; each step alone has its test with busybox in test/integration.
+ * Runs the full lifecycle of a Debian container through four clients: the browser, `pct`, the REST API and
+ * proxmoxer. This takes minutes because Debian boots about seven times. Each step also has its own BusyBox
+ * test in test/integration.
  */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -57,7 +58,7 @@ const wish = (storage: string, name: string): Wish => ({
   password: `for ${name}: p'w $(x) "z"`,
 });
 
-/** Waits until systemd says that all is up, and the network device has an address. */
+/** Waits until systemd has finished booting and eth0 has an address. */
 async function booted(vmid: number): Promise<void> {
   const state = () => lab.inside(vmid, 'systemctl is-system-running || true').catch(() => '');
   await waitFor(async () => /running|degraded/.test(await state()), {
@@ -71,7 +72,7 @@ async function booted(vmid: number): Promise<void> {
   });
 }
 
-/** apt as a person would type it behind a proxy on the router. */
+/** Command that installs and runs `hello` using a proxy on the default gateway, as a user would type it. */
 const apt = [
   "export http_proxy=http://$(ip route | sed -n 's/^default via \\([^ ]*\\).*/\\1/p')",
   `:${proxyPort} && apt-get -qq update && apt-get -qq -y install --no-install-recommends hello && hello`,
@@ -80,7 +81,10 @@ const apt = [
 const identity = 'hostname && cat /sys/class/net/eth0/address /etc/machine-id';
 const keyOf = async (vmid: number, key: string) => String((await lab.config(vmid))[key]);
 
-/** As raw image the file system shows its size; a subvolume's end is a quota, which shows when it is reached. */
+/**
+ * Asserts the size of the root file system. A raw image reports its size in `df`. A subvolume is limited by a
+ * quota, which is visible only when it is exceeded.
+ */
 async function expectRoom(vmid: number, storage: string, gigabytes: number): Promise<void> {
   expect(await keyOf(vmid, 'rootfs')).toContain(`size=${gigabytes}G`);
   if (storage === 'pool') {
@@ -95,7 +99,7 @@ async function expectRoom(vmid: number, storage: string, gigabytes: number): Pro
   expect(kilobytes / 1024 ** 2).toBeLessThanOrEqual(gigabytes);
 }
 
-/** From the template to a working snapshot of a container with its own file. */
+/** Creates a container from the template, writes a marker file and takes a snapshot named `works`. */
 async function makeWithSnapshot(hand: ContainerHand, vmid: number, made: Wish): Promise<void> {
   await hand.create(vmid, made);
   expect(await lab.config(vmid)).toMatchObject({
@@ -146,7 +150,8 @@ async function live(hand: ContainerHand, vmid: number, made: Wish): Promise<void
   expect(other?.filter((text) => one?.includes(text))).toEqual([]);
   expect(await lab.inside(copy, 'cat /root/mine')).toBe('mine');
 
-  // A file system on an image grows while it is used only where the kernel lets root of the node do so.
+  // Growing a mounted file system on an image needs a capability that the kernel may not grant to root on the
+  // node, so stop the container first.
   if (made.storage !== 'pool') await hand.stop(copy);
   await hand.grow(copy);
   if (made.storage !== 'pool') await hand.start(copy);

@@ -1,5 +1,6 @@
 /**
- * 30 containers created and started at once, on raw images. In test/lab for its time; test/integration/containers/config-changes.test.ts does ten.
+ * Creates and starts 30 containers concurrently on raw images. This is a lab test because of its duration.
+ * test/integration/containers/config-changes.test.ts does the same with ten.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ContainerLab, openContainerLab } from '../support/containers/containers.ts';

@@ -1,6 +1,7 @@
 /**
- * The main job in the browser with a whole Debian: minutes. The installer's screen is in test/browser/first-vm.test.ts,
- * the same Debian by REST in test/integration/vm/e2e-rest.test.ts.
+ * Runs the main workflow in the browser with a full Debian guest, which takes minutes. See
+ * test/browser/first-vm.test.ts for the installer screen and test/integration/vm/e2e-rest.test.ts for the
+ * same guest through the REST API.
  */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,4 +1,7 @@
-/** The main job by the command line, with a whole Debian: minutes. The installer's menu is in test/integration/vm/e2e-cli.test.ts. */
+/**
+ * Runs the main workflow on the command line with a full Debian guest, which takes minutes. See
+ * test/integration/vm/e2e-cli.test.ts for the installer menu.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildDebianImage } from '../support/images/debian-image.ts';

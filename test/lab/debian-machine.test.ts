@@ -1,6 +1,6 @@
 /**
- * The node on a machine as people have it: Debian 13 with systemd as init, udev, AppArmor and control groups v2. The
- * machine is emulated, and so are the guests in it: minutes, therefore in the lab.
+ * Tests the node on a typical host: Debian 13 with systemd, udev, AppArmor and cgroup v2. This is a lab test
+ * because the host and its guests are emulated, which takes minutes.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -70,20 +70,20 @@ test('a container lives in control groups v2 and under AppArmor', async () => {
   expect(await groupFiles('memory.max', 'memory.swap.max', 'cpu.max', 'cpuset.cpus')).toEqual([
     ...[String(64 * 1024 ** 2), '0', '50000 100000', expect.stringMatching(/^\d$/)],
   ]);
-  // LXC makes each container a profile of its own.
+  // LXC generates a separate AppArmor profile for each container.
   expect(await machine.run(`cat /proc/${await init()}/attr/current`)).toMatch(/^lxc-200_.*\(enforce\)/);
-  // What its profile has to allow for other containers in it.
+  // The profile must allow mounting proc, which nested containers need.
   expect(
     await machine.run(`${ryokan} pct exec 200 -- sh -c 'mount -t proc proc /tmp && echo mounted'`, 300),
   ).toBe('mounted');
-  // What this version of LXC does not know or cannot do, it says there.
+  // LXC would log any setting that this version does not recognize or support.
   expect(await machine.run('cat /var/lib/ryokan/log/lxc/200.log')).toBe('');
 }, 1_000_000);
 
-/** Process id of the container's init, as the machine has it. */
+/** Returns the host PID of the container's init process. */
 const init = () => machine.run('lxc-info --lxcpath /var/lib/ryokan/run/lxc --name 200 --pid --no-humanize');
 
-/** Files of the container's control group. */
+/** Reads the named files from the container's cgroup. */
 async function groupFiles(...names: string[]): Promise<string[]> {
   const group = '/sys/fs/cgroup/ryokan-machine13/200';
   return (await machine.run(`cd ${group} && cat ${names.join(' ')}`)).split('\n');
@@ -107,13 +107,13 @@ test('a virtual machine starts, with its limits', async () => {
       memory: 64,
       cpulimit: 0.5,
       net0: 'virtio',
-      // Nothing in it hears of a shutdown.
+      // The VM has no OS to handle a shutdown request, so keep the timeout short.
       startup: 'down=5',
     },
     300,
   );
   await admin.run('POST', `${path}/qemu/100/status/start`, {}, 300);
-  // The file names the process and when it began.
+  // The PID file contains the PID followed by the process start time.
   const pid = await machine.run("cut -d ' ' -f 1 /var/lib/ryokan/run/qemu/100.pid");
   const group = (await machine.run(`cat /proc/${pid}/cgroup`)).replace(/^0::/, '');
   expect(await machine.run(`cat /sys/fs/cgroup${group}/cpu.max`)).toBe('50000 100000');
@@ -131,7 +131,7 @@ test('guests stay when systemd starts the node anew, and are shut down with the 
     { timeout: 300, every: 3000, what: 'the node with both guests' },
   );
   expect(await init()).toBe(before);
-  // As at the machine's end: systemd stops what it has started, this unit before the node.
+  // Simulate a host shutdown, in which systemd stops this unit before the node's unit.
   await machine.run('systemctl stop ryokan-guests', 600);
   expect(await machine.run('systemctl is-active ryokan')).toBe('active');
   const statuses = await admin.get<{ status: string }[]>('/cluster/resources', { type: 'vm' });

@@ -1,4 +1,7 @@
-/** A guest agent that hangs while it freezes file systems. A minute of waiting, so by `./ryokan test lab` only. */
+/**
+ * Tests a guest agent that hangs while freezing file systems. The test waits for a minute, so it runs only
+ * with `./ryokan test lab`.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { FreezeGuest } from '../support/vm/freeze-guest.ts';
 

@@ -1,4 +1,7 @@
-/** The host's network on trial where the kernel has VLANs, bonds and Open vSwitch: in lab guests, by this machine's files. */
+/**
+ * Tests trial changes to the host network on kernels that support VLANs, bonds and Open vSwitch. The tests
+ * run in lab guests that use this machine's files.
+ */
 import { mkdtemp, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -14,7 +17,7 @@ import { projectRoot } from '../support/node/node.ts';
 let lab: KernelLab;
 let packages: string;
 
-/** The files of the packages that this machine lacks for it. */
+/** Downloads and unpacks the Open vSwitch packages that are not installed on this machine. */
 const openVSwitch = () =>
   cachedAsset(testCacheDir(), {
     name: 'openvswitch',
@@ -32,9 +35,9 @@ const openVSwitch = () =>
       const files = join(directory, 'files');
       for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb')))
         await run('dpkg-deb', ['--extract', join(directory, name), files]);
-      // What update-alternatives would choose.
+      // Create the link that update-alternatives would create.
       await symlink('../lib/openvswitch-switch/ovs-vswitchd', join(files, 'usr/sbin/ovs-vswitchd'));
-      // /lib is a link to another folder, and has only units of systemd here.
+      // Exclude /lib, which is a symlink on the target system. The packages put only systemd units there.
       await run('tar', ['-c', '-f', join(directory, 'files.tar'), '--exclude=./lib', '-C', files, '.']);
       await rm(files, { recursive: true });
     },
@@ -43,11 +46,14 @@ const openVSwitch = () =>
 beforeAll(async () => {
   await run(join(projectRoot, 'ryokan'), ['build'], { timeout: 600_000 });
   packages = join(await openVSwitch(), 'files.tar');
-  // The lab has no way to a mirror.
+  // Download the packages in advance, because the lab guests cannot reach a mirror.
   for (const names of [['ifupdown2'], managerPackages]) await packageFiles(names);
 }, 1_200_000);
 
-/** In the system of `systemScript`, on a disk that is there. */
+/**
+ * Runs a test file under User-Mode Linux, in the system that `systemScript` sets up. `disk` is the size of a
+ * new disk or the path of an existing one.
+ */
 const inUserMode = async (file: string, only: string, disk: number | string = 4, more?: string) => {
   const program = await bundleInside(`${file}.test`);
   await bundleInside('guest-port');
@@ -87,7 +93,7 @@ describe('in an emulated machine', () => {
   afterAll(() => lab?.remove());
 
   test('a physical interface keeps its name where the kernel would choose another one', async () => {
-    // As when its driver finds it again after a boot: udev gives it a name.
+    // Rebind the driver so that udev names the interfaces again, as it does after a reboot.
     const found = async () => {
       const names = await lab.run(`cd /sys/bus/virtio/drivers/virtio_net
 for device in virtio*; do echo $device >unbind; echo $device >bind; done
@@ -106,7 +112,8 @@ ln -sf /bin/true /usr/sbin/update-initramfs`);
     expect(byKernel).toMatch(/^en/);
   }, 600_000);
 
-  // User-Mode Linux has no tables for IPv4 and IPv6 together.
+  // This test needs the emulated machine, because User-Mode Linux lacks nftables `inet` tables (combined IPv4
+  // and IPv6).
   test('the firewall filters by the connections that this kernel tracks on bridges', async () => {
     const program = await bundleInside('firewall-packets.test');
     await lab.run(`set -e${systemScript('/dev/vda')}`);

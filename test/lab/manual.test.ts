@@ -1,4 +1,7 @@
-/** Every command in the code blocks of docs/guide, run by a shell as it is typed, on one node. */
+/**
+ * Runs every command in the code blocks of docs/guide through a shell on a single node, as a reader would
+ * type it.
+ */
 import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +12,7 @@ import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
 import { manualCommands } from '../support/node/manual-commands.ts';
 import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 
-/** Commands that are not run here, with the reason. The first pattern that fits counts. */
+/** Commands that are skipped, each with a reason. The first matching pattern applies. */
 const notHere: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^sudo .*\b(systemctl|install-service)\b/, 'needs systemd: test/lab/debian-machine.test.ts'],
   [/^(sudo )?\.\/ryokan lab\b/, 'starts three machines: test/integration/cluster/lab-command.test.ts'],
@@ -33,7 +36,7 @@ const notHere: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/\/network --iface|^ryokan network /, 'changes the network: host-network.test.ts'],
 ];
 
-/** What the machine of a reader has, and what stands for it here. */
+/** Values in the guide and their replacements in the test environment. */
 const substitutions: readonly (readonly [string, string])[] = [
   ['debian-12-standard_12_amd64.tar.zst', 'busybox.tar.gz'],
   ['local:32', 'local:1'],
@@ -45,12 +48,12 @@ const substitutions: readonly (readonly [string, string])[] = [
 const vm = 'qm create 100 --name web --memory 64 --scsi0 local:1 --net0 virtio,bridge=vmbr0';
 const ct = 'pct create 101 local:vztmpl/busybox.tar.gz --rootfs local:1 --hostname db --unprivileged 1';
 const iso = 'pvesm upload local ./debian-13-netinst.iso';
-/** What a page takes for granted, as commands. */
+/** Setup commands that create what each page assumes to exist. */
 const given: Readonly<Record<string, readonly string[]>> = {
   backup: [vm, ct],
   containers: ['pvesm add btrfs fast --path "$BTRFS" --content rootdir,images'],
   firewall: [vm],
-  // The files that the reader has copied from the old node.
+  // Create the files that the reader would have copied from the old node.
   'from-proxmox': [
     `${ct} && pct config 101 | grep -v ^digest > 101.conf && cp -a "$IMAGES/101" . && pct destroy 101`,
     'cp -a 101 "$IMAGES/"',
@@ -108,7 +111,7 @@ const here = (command: string): string =>
     .replaceAll('/mnt/', `${folder}/`)
     .replaceAll('/root/', `${folder}/`);
 
-/** Removes what a page has left, for the next one. */
+/** Removes the guests, storages and files that a page created, so the next page starts clean. */
 async function tidy(): Promise<void> {
   const admin = await node.admin();
   for (const { type, vmid } of (await admin.get('/cluster/resources', { type: 'vm' })) as {

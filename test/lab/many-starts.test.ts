@@ -1,4 +1,7 @@
-/** 50 starts at once on a small machine. In test/lab because the guests alone take a minute to make; test/integration/vm/runtime-faults.test.ts starts 12. */
+/**
+ * Starts 50 VMs concurrently on a small machine. This is a lab test because creating the VMs alone takes a
+ * minute. test/integration/vm/runtime-faults.test.ts starts 12.
+ */
 import { expect, test } from 'vitest';
 import { startNode } from '../support/node/node.ts';
 import { startMany } from '../support/vm/many-starts.ts';

@@ -1,6 +1,6 @@
 /**
- * Snapshots, rollbacks and saved memory, broken at each of their steps in every way. About 170 steps with six
- * faults each take half an hour, so this runs by `./ryokan test lab` only.
+ * Injects every kind of fault at every step of snapshots, rollbacks and suspend to disk. About 170 steps with
+ * six faults each take half an hour, so this runs only with `./ryokan test lab`.
  */
 import { afterAll, beforeAll, test } from 'vitest';
 import { type Faults, faultActions, prepareFaults } from '../support/node/faults.ts';

@@ -1,6 +1,6 @@
 /**
- * Storages that need a kernel with device mapper, ZFS and clients of file servers: in a lab guest that has them. One driver alone:
- * `./ryokan test lab storage-backends -t lvmthin`.
+ * Tests storage types that need kernel support for device mapper, ZFS or network file systems, in a lab guest
+ * with such a kernel. To test a single driver, run `./ryokan test lab storage-backends -t lvmthin`.
  */
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';

@@ -1,6 +1,7 @@
 /**
- * Storages that this machine's own kernel can have: killed processes in the middle of each operation, and disks that go from each
- * storage to each other one. The same for the others: storage-backends.test.ts.
+ * Tests the storage types that the host's own kernel supports. Kills a process in the middle of each
+ * operation and copies disks between every pair of storages. See storage-backends.test.ts for the other
+ * types.
  */
 import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

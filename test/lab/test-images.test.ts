@@ -1,6 +1,6 @@
 /**
- * The images that other suites boot, started by plain QEMU without the product. When one of these fails, the image or
- * the machine is at fault, not Ryokan.
+ * Boots the images used by other suites with plain QEMU, without Ryokan. A failure here points to the image
+ * or the host, not to Ryokan.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -44,7 +44,8 @@ describe('installer ISO', () => {
     const { path } = await buildInstallerIso(testCacheDir());
     qemu = await startRawQemu({ directory, args: ['-cdrom', path, ...args] });
     const { qmpPath } = qemu;
-    // The isolinux menu is a photograph, GRUB's a blue box on black: both far from a text screen of the firmware.
+    // The isolinux menu has a photo background, and the GRUB menu is a blue box on black. Both are easy to
+    // tell from the firmware's text screen.
     const drawn = await waitFor(
       async () => {
         const picture = await guestPicture(qmpPath, `installer-menu-${firmware}`);
@@ -53,7 +54,7 @@ describe('installer ISO', () => {
       { timeout: 60, every: 500, what: 'the menu on the screen' },
     );
     expect(drawn).toBe(true);
-    // Return takes the first entry, and the menu gives way to the kernel of the installer.
+    // Pressing Return selects the first entry, which boots the installer kernel and replaces the menu.
     const menu = await guestPicture(qmpPath);
     await qemu.command('send-key', { keys: [{ type: 'qcode', data: 'ret' }] });
     await waitFor(async () => likeness(menu, await guestPicture(qmpPath)).equal < 0.5, {

@@ -1,4 +1,6 @@
-/** The audit log of a running node: what it records, what it never holds, and that a change of it is found out. */
+/**
+ * Tests the audit log of a running node: the recorded fields, the redaction of secrets and tamper detection.
+ */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

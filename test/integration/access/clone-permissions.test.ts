@@ -1,4 +1,7 @@
-/** What a caller needs for a clone, for giving a disk away and for snippets, beside the rights on the guest itself. */
+/**
+ * Tests the permissions required for cloning, reassigning a disk and using snippets, in addition to those on
+ * the guest itself.
+ */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -8,7 +11,7 @@ import { startNode, type TestNode } from '../../support/node/node.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** PVEVMAdmin on the guests 500 to 502, nothing else until a test gives it. */
+/** Starts with PVEVMAdmin on VMIDs 500 and 501 only. The tests grant further roles. */
 let user: ApiSession;
 const userid = 'cloner@pve';
 const grant = (path: string, roles: string, params: Parameters = {}) =>
@@ -38,7 +41,7 @@ const refusal = async (path: string, params: Parameters) => {
 const clones = async (params: Parameters = {}) => {
   await user.run('POST', qemu(500, '/clone'), { newid: 501, ...params });
   await admin.run('DELETE', qemu(501));
-  // Rights on a guest go with it.
+  // Deleting a guest also deletes its ACL entries.
   await grant('/vms/501', 'PVEVMAdmin');
 };
 

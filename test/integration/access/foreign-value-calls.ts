@@ -1,6 +1,7 @@
 /**
- * A user with things of its own calls every changing method for them, and names what belongs to somebody else in one
- * option after the other (foreign-values.ts). All of it is tried out by dry runs.
+ * Checks that API methods reject references to other users' resources. A restricted user calls every mutating
+ * method on their own resources and sets one option at a time to a resource of another user (see
+ * foreign-values.ts). All calls are dry runs.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,7 +29,7 @@ const keeperRights: Rights = [
   ['PVEMappingAdmin', '/mapping'],
 ];
 
-/** Methods that this user cannot call at all, whatever it names. */
+/** Methods that the test user may not call with any parameters, grouped by who may call them. */
 const closed: Readonly<Record<string, RegExp>> = {
   'root@pam alone':
     /^(?:(?:lxc|qemu)\.import-config|(?:lxc|qemu)\.arrival(?:\.sent|\.connections)?|storage\.volume(?:Export|Import|Fetch)|backup\.fetch)$/,
@@ -39,7 +40,7 @@ const closed: Readonly<Record<string, RegExp>> = {
 };
 const isClosed = ({ id }: Method): boolean => Object.values(closed).some((ids) => ids.test(id));
 
-/** Makes what references in foreign-values.ts name. VM 100 exists. */
+/** Creates the resources that foreign-values.ts refers to. VM 100 must already exist. */
 async function furnish(node: TestNode, admin: ApiSession): Promise<void> {
   for (const storage of ['mine', 'theirs']) {
     const path = join(node.dataDir, 'storage', storage);
@@ -121,7 +122,7 @@ const ownSamples = (node: string): Readonly<Record<string, string>> => ({
   target: 'mine:iso/y.iso',
 });
 
-/** Why the call is refused for want of rights; undefined when it is not. */
+/** Returns the reason if the call was denied for lack of permissions, otherwise undefined. */
 function refusal(answer: Answer): string | undefined {
   if (answer.status === 401 || answer.status === 403) return answer.reason;
   if (answer.status !== 200) return undefined;
@@ -129,7 +130,10 @@ function refusal(answer: Answer): string | undefined {
   return data?.blocked?.find?.(({ code }) => code === 'forbidden' || code === 'unauthenticated')?.message;
 }
 
-/** What is wrong: foreign values that are taken, own ones that are refused. */
+/**
+ * Runs all cases and returns the problems found: foreign values that were accepted and the user's own values
+ * that were rejected.
+ */
 export async function takenFromOthers(node: TestNode, admin: ApiSession): Promise<string[]> {
   await furnish(node, admin);
   await admin.call('POST', '/access/roles', { roleid: 'Fetcher', privs: 'Sys.AccessNetwork' });
@@ -166,7 +170,7 @@ export async function takenFromOthers(node: TestNode, admin: ApiSession): Promis
   return problems.sort();
 }
 
-/** Parameters without which a call does not come as far as the option. */
+/** Extra parameters that a method needs to get as far as checking the option under test. */
 const always: Readonly<Record<string, Parameters>> = {
   'backup.run': { storage: 'mine', vmid: '200' },
   'bulk.suspend': { vms: '200' },
@@ -176,7 +180,10 @@ const always: Readonly<Record<string, Parameters>> = {
   'qemu.suspend': { todisk: 1 },
 };
 
-/** Numbers of the caller's own guests, of the kind that the method is about, and names of their disks. */
+/**
+ * Returns sample parameters for a method, such as the VMIDs of the caller's own guests of the matching type
+ * and the names of their disks.
+ */
 function samplesOf({ id }: Method): Readonly<Record<string, string>> {
   if (id === 'lxc.create') return { vmid: '211' };
   if (id === 'qemu.create') return { vmid: '210' };

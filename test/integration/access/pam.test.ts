@@ -1,5 +1,5 @@
 /**
- * Realm pam against the host's real PAM stack, with an account made for the test and removed after it. Needs root and
+ * Tests the pam realm against the host's real PAM stack, using a temporary account. Requires root and
  * Debian's pamtester, chage and useradd.
  */
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,7 @@
-/** Directory logins on a running node: API, command line, a scheduled sync, and in the browser the wizard and a login by OpenID. */
+/**
+ * Tests realms on a running node through the API, the CLI and scheduled syncs. Browser tests cover the realm
+ * wizard and OpenID login.
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -93,7 +96,7 @@ describe.skipIf(slapdReason !== '')(`realms of a node${slapdReason ? ` (${slapdR
     expect(await ann.get('/access/permissions')).toEqual({});
     ann.close();
     await expect(logIn(node.url, 'ann@corp', '')).rejects.toThrow('401');
-    // Nothing that a person logs or lists shows the password.
+    // The bind password must not appear in the task log or the daemon log.
     expect(dry.log.join('\n') + (await node.daemonLog())).not.toContain(secret);
   });
 
@@ -126,7 +129,7 @@ describe.skipIf(slapdReason !== '')(`realms of a node${slapdReason ? ` (${slapdR
     await directory.change((client) =>
       client.add(userDn('cyd'), { objectClass: 'inetOrgPerson', uid: 'cyd', cn: 'c', sn: 'c' }),
     );
-    // Every minute from now on: the next full one is at most 60 s away.
+    // Switch the job to run every minute, so the next run is at most 60 s away.
     await admin.call('PUT', `${jobs}/hourly`, { schedule: '*' });
     await waitFor(async () => (await admin.answer('GET', '/access/users/cyd@corp')).status === 200, {
       timeout: 120,
@@ -262,7 +265,7 @@ describe.skipIf(slapdReason !== '')(`realms of a node${slapdReason ? ` (${slapdR
       comment: 'Directory',
       verify: 1,
     });
-    // The refused test is one failed load, and it is told.
+    // The connection test with the wrong password causes an expected 500 response, which the browser logs.
     expect(problems.filter((one) => !one.includes('status of 500'))).toEqual([]);
     await context.close();
   });
@@ -281,7 +284,7 @@ describe.skipIf(slapdReason !== '')(`realms of a node${slapdReason ? ` (${slapdR
       { httpOnly: true, secure: true, sameSite: 'Strict' },
     ]);
     expect(problems).toEqual([]);
-    // The address of an answer is good once, and for the tab that asked.
+    // An OpenID callback URL is valid only once, and only in the tab that started the login.
     await context.close();
     const other = await openPage(browser);
     await other.page.goto(`${node.url}/?code=x&state=y`);

@@ -1,4 +1,4 @@
-/** Realms of type openid against a real provider, walked through with real HTTP requests. */
+/** Tests OpenID realms against a real provider, using real HTTP requests for the login flow. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -215,7 +215,7 @@ describe('what is refused', () => {
   });
 
   it('a provider that whoever entered the realm may not send the node to', async () => {
-    // As if its name had led elsewhere then.
+    // Simulates a host name that resolved to a permitted address when the realm was configured.
     const values = { 'issuer-url': `${provider.issuer}/` };
     await changeRealm(store, 'sso', { values, remove: [], reach: 'network' }, 'test');
     await expect(logins.begin('sso', home)).rejects.toMatchObject({ code: 'forbidden' });

@@ -1,4 +1,7 @@
-/** Realms of directories (types ldap and ad) against a real OpenLDAP server: logins, syncs and bad days. */
+/**
+ * Tests directory realms (types `ldap` and `ad`) against a real OpenLDAP server, covering login, sync and
+ * error handling.
+ */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -156,7 +159,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
           message: expect.stringContaining("make this node connect to 'localhost'"),
         },
       };
-      // As if the name had led elsewhere when the realm was entered.
+      // Simulates a host name that resolved to a permitted address when the realm was configured.
       await createRealm(store, 'corp', 'ldap', ldap({ server1: 'localhost' }), 'test', 'network');
       await setRealmSecret(store, 'corp', 'password', secret, 'test');
       await expect(logInHere()).rejects.toMatchObject(refused);
@@ -167,7 +170,8 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
           code: 'forbidden',
         });
       }
-      // Neither an administrator's remark nor one's own changes that; an address that an administrator enters does.
+      // Editing the comment does not change the address restriction, regardless of who edits it. The
+      // restriction is lifted when an administrator enters the address.
       const change = (values: RealmValues, reach: 'any' | 'network') =>
         changeRealm(store, 'corp', { values, remove: [], reach }, 'test');
       await change({ comment: 'ours' }, 'any');
@@ -180,7 +184,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
 
     it('asks the second server when the first does not answer', async () => {
       expect(await check(ldap({ server1: '127.0.0.2', server2: '127.0.0.1' }))).toEqual({ ok: true });
-      // TLS counts too: this certificate is for 127.0.0.1.
+      // Both servers are also tried with TLS. The certificate is issued for 127.0.0.1.
       const error = check(tls({ server1: '127.0.0.2', server2: '127.0.0.3' }));
       await expect(error).rejects.toThrow(/127\.0\.0\.2.* refuses connections.*; .*127\.0\.0\.3.* refuses/);
     });
@@ -190,9 +194,9 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
         draftRealm('ads', 'ad', { server1: '127.0.0.1', port: server.port, domain: 'ryokan.test' }),
         undefined,
       );
-      // OpenLDAP takes DNs only: what arrives is the principal, and it is refused as no DN.
+      // OpenLDAP accepts only DNs, so the invalid DN error shows that the client sent the principal name.
       await expect(checkDirectoryPassword(settings, 'ann', 'x')).rejects.toThrow('reports an invalid DN');
-      // A name with an @ goes as it is: here a DN that has one.
+      // A name that contains an @ is sent unchanged. This test uses a DN with an @ in it.
       const dn = userDn('eve@ryokan.test');
       expect(await checkDirectoryPassword(settings, dn, 'eve@ryokan.test-password')).toEqual({ ok: true });
       expect(await checkDirectoryPassword(settings, dn, 'x')).toMatchObject({ ok: false });
@@ -315,7 +319,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       });
       expect(config().groups.get('staff-corp')?.users).toEqual(new Set(['ann@corp', 'bob@corp']));
       expect(config().groups.get('everybody-corp')?.users.size).toBe(1200);
-      // Names that user.cfg would read as something else stay outside, and the document is sound.
+      // Names that would be misparsed in user.cfg are skipped, so the file stays valid.
       const own = [...config().users.keys()].filter((id) => id.endsWith('@corp'));
       expect(own).toHaveLength(1204 + 2);
       expect(own).toContain('*@corp');
@@ -393,7 +397,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect(config().users.has('temp1@corp')).toBe(false);
       expect(store.get('priv/token.cfg')?.text ?? '').not.toContain('temp1');
       expect(config().groups.has('temps-corp')).toBe(false);
-      // Of another realm, whose name ends like this one's.
+      // This group belongs to the realm `a-corp`, whose name also ends in `corp`.
       expect(config().groups.has('x-a-corp')).toBe(true);
       await server.change((client) => client.del(userDn('temp2')));
     });

@@ -1,4 +1,4 @@
-/** Second factors and sessions on a running node: by REST, and by the command line of root. */
+/** Tests second factors and sessions on a running node, through the REST API and the CLI as root. */
 import { TOTP } from 'otpauth';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ApiSession, CallError, logIn, tokenSession } from '../../support/node/api-session.ts';
@@ -46,14 +46,15 @@ function sessionOf({ ticket, CSRFPreventionToken }: Login): ApiSession {
   return session;
 }
 
-/** What a client of the public API reads in the ticket of the first step. */
+/** Parses the TFA challenge from the ticket of the first login step, as an API client would. */
 const questionIn = (ticket: string) =>
   JSON.parse(decodeURIComponent((ticket.split(':')[1] ?? '').slice('!tfa!'.length)));
 
 let steps = 0;
 /**
- * A code that was not used yet: the present one, then the next. One step before and after the present is accepted (RFC 6238, section 5.2,
- * and as Proxmox VE does), so each holds for 30 s at least, however busy the machine is.
+ * Returns an unused TOTP code: the current code on the first call, then the next. The server accepts one time
+ * step before and after the current one (RFC 6238, section 5.2, as in Proxmox VE), so each code stays valid
+ * for at least 30 s, even on a busy machine.
  */
 const freshCode = () => key.generate({ timestamp: Date.now() + 30_000 * steps++ });
 
@@ -146,7 +147,8 @@ test('sessions are listed with where they come from, and end at once', async () 
   expect(rows.filter(({ current }) => current === 1)).toMatchObject([
     { remote: '127.0.0.1', agent: 'second-factor.test', tfa: 'recovery' },
   ]);
-  // Newest first, and these two may have begun in the same second.
+  // Sessions are sorted newest first, but these two may have started in the same second. Do not rely on their
+  // order.
   const theOther = rows.find(({ current }) => current !== 1);
   await ann.call('DELETE', `/access/sessions/${theOther?.id}`);
   await expect(other.get('/version')).rejects.toMatchObject({ status: 401 });
@@ -190,7 +192,7 @@ describe('a page that asks for its login in a cookie', () => {
     return session;
   };
   const cookiesOf = (answer: Answer) => answer.headers['set-cookie'] ?? [];
-  /** What a browser would send back. */
+  /** Returns the cookie from the response as a browser would send it back. */
   const kept = (answer: Answer) => cookiesOf(answer)[0]?.split(';')[0] ?? '';
 
   beforeAll(async () => {
@@ -245,7 +247,7 @@ describe('a page that asks for its login in a cookie', () => {
       CSRFPreventionToken: jsonOf<Login>(answer).data.CSRFPreventionToken,
     });
     expect(await session(renewed)).toBe(before);
-    // A script could leave the header out; the ticket is not its to get.
+    // A script could omit the `Ryokan-Session` header, so the response must not contain the ticket even then.
     const without = await renewed.answer('PUT', '/access/sessions/current');
     expect(kept(without)).toMatch(/^PVEAuthCookie=PVE%3Acarl%40pve/);
     expect(without.body.toString()).not.toMatch(/ticket|PVE:/);
@@ -260,7 +262,7 @@ describe('a page that asks for its login in a cookie', () => {
     const refused = await Promise.all([
       ...wrong.map((headers) => visitor({ ...asPage, ...headers }).answer('PUT', '/access/sessions/current')),
       visitor({ ...asPage, Cookie }).answer('DELETE', '/access/sessions/current'),
-      // Nor does a cookie stand for the password of a login.
+      // The cookie is not accepted in place of a login password either.
       visitor({ ...asPage, Cookie, CSRFPreventionToken }).answer('POST', '/access/ticket', {
         username: 'carl@pve',
         password: '',

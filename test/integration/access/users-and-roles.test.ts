@@ -1,11 +1,14 @@
-/** Users, groups, roles, tokens and access rules as clients and people meet them, and why somebody may or may not. */
+/**
+ * Tests users, groups, roles, tokens and ACLs through the API and the CLI, including the explanations of why
+ * access is granted or denied.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** Member of group ops; what ops may is all it may. */
+/** Session of a user whose only permissions come from the group `ops`. */
 let ann: ApiSession;
 const sessions: ApiSession[] = [];
 const password = 'a-long-password';
@@ -52,7 +55,7 @@ describe('why', () => {
     expect(refused).toMatchObject({ granted: 0, needed: [{ subject: 'ann@pve', keep: ['PVEAuditor'] }] });
     const start = () => ann.answer('POST', `${node.path}/qemu/100/status/stop`);
     expect((await start()).status).toBe(403);
-    // What it says is needed is enough.
+    // Granting the suggested roles is enough to allow the operation.
     const [need] = refused.needed;
     await acl('/vms/100', [need?.roles[0], ...(need?.keep ?? [])].join(','), { users: 'ann@pve' });
     expect((await start()).status).not.toBe(403);
@@ -161,7 +164,7 @@ describe('tokens', () => {
     const answer = await why('ann@pve!narrow', '/vms/100', 'VM.PowerMgmt', ann);
     expect(answer.granted).toBe(0);
     expect(answer.checks.map(({ subject }) => subject)).toEqual(['ann@pve!narrow', 'ann@pve']);
-    // A token is not its user: it cannot make or change tokens.
+    // Unlike its user, a token cannot create or modify tokens.
     expect((await token.answer('PUT', path, { privsep: 0 })).status).toBe(403);
   });
 

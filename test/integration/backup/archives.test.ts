@@ -1,4 +1,4 @@
-/** Backups of virtual machines by the API: what is in them, what they leave behind, and guests made of them again. */
+/** Tests VM backups through the API: their contents, the cleanup afterwards and restores. */
 import { chmod, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -66,7 +66,7 @@ async function same(one: string, other: string): Promise<boolean> {
   return (await run('qemu-img', args, { okCodes: [0, 1] })).code === 0;
 }
 
-/** What a backup might leave: images, sockets, unfinished files, locks, nodes of QEMU. */
+/** Asserts that the backup left no temporary images, unfinished files or lock behind. */
 async function expectNothingLeft(): Promise<void> {
   const images = await readdir(join(node.dataDir, 'storage/images/400'));
   expect(images.length).toBe(4);
@@ -128,7 +128,7 @@ test('a running VM with an I/O thread is backed up by way of copies, which are g
   const { scsi0 = '' } = await config(410);
   await run('qemu-io', ['-f', 'qcow2', '-c', 'write -q -P 5 1M 20M', pathOf(scsi0)]);
   await admin.run('POST', qemu(410, '/status/start'));
-  // Made while the clock was wrong: the new backup counts as the newer one all the same.
+  // Simulate a backup made while the clock was wrong. The new backup must still sort as the newer one.
   const archive = (time: string) => `vzdump-qemu-410-2040_01_01-${time}.vma.gz`;
   await writeFile(join(node.dataDir, 'storage/dump', archive('00_00_00')), '');
   await backUp({ vmid: 410, compress: 'gzip', 'prune-backups': 'keep-last=1' });
@@ -137,7 +137,7 @@ test('a running VM with an I/O thread is backed up by way of copies, which are g
   expect((await backups()).filter((one) => one.volid.includes('-410-'))).toEqual([
     expect.objectContaining({ volid }),
   ]);
-  // As in another cluster.
+  // Remove the ISO storage to simulate a restore in another cluster.
   await admin.call('DELETE', '/storage/discs');
   await rm(discs, { recursive: true });
   await node.cli('qmrestore', volid, '411');

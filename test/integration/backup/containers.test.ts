@@ -1,6 +1,6 @@
 /**
- * Backups of containers in all modes, on a storage with snapshots (btrfs) and one without; guests made of them again. The
- * first container comes from an archive as Proxmox VE writes them.
+ * Tests container backup and restore in all modes, on a storage with snapshots (btrfs) and on one without.
+ * The first container is restored from an archive in the format of Proxmox VE.
  */
 import { createHash } from 'node:crypto';
 import { chmod, copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -26,7 +26,10 @@ afterAll(async () => {
 const dump = () => join(lab.node.dataDir, 'storage/dump');
 const foreign = 'vzdump-lxc-105-2026_01_31-01_02_03.tar.zst';
 
-/** As `vzdump` of Proxmox VE does it: configuration first, then the tree, each below a folder of its own. */
+/**
+ * Writes an archive like `vzdump` of Proxmox VE does: first the config, then the root file system, each from
+ * its own directory.
+ */
 async function writeForeignArchive(): Promise<void> {
   const folder = await mkdtemp('/tmp/ryokan-foreign-');
   const [root, config] = [join(folder, 'root'), join(folder, 'config')];
@@ -59,7 +62,7 @@ async function writeForeignArchive(): Promise<void> {
   await rm(folder, { recursive: true });
 }
 
-/** Backs a container up by the command line; the volume id of the backup. */
+/** Backs up a container with the CLI. Returns the volume ID of the backup and the task log. */
 async function backUp(vmid: number, ...options: string[]): Promise<{ volid: string; log: string }> {
   const before = new Set(await readdir(dump()));
   const args = ['vzdump', String(vmid), '--storage', 'local', ...options];
@@ -73,7 +76,10 @@ async function backUp(vmid: number, ...options: string[]): Promise<{ volid: stri
 const restore = (vmid: number, volid: string, ...options: string[]) =>
   lab.node.cli('pct', 'restore', String(vmid), volid, ...options);
 
-/** What the files of a running container are like, with what only root of the node sees. */
+/**
+ * Returns the contents and metadata of a running container's test files, including attributes that only root
+ * on the node can see.
+ */
 async function look(vmid: number): Promise<string> {
   const inside = await lab.inside(
     vmid,
@@ -102,7 +108,7 @@ async function expectNothingLeft(vmid: number, volumes: number): Promise<void> {
   expect(await readdir(join(lab.node.dataDir, 'storage/images', String(vmid)))).toHaveLength(volumes);
 }
 
-/** A script that notes each phase with what it is told. */
+/** Writes a hook script that logs each phase with its arguments and environment. */
 async function writeHookScript(): Promise<{ volid: string; notes: string }> {
   const folder = join(lab.node.dataDir, 'storage/snippets');
   const notes = join(lab.node.dataDir, 'phases');
@@ -142,7 +148,7 @@ test('a running container is suspended for its backup on a storage without snaps
     backUp(350, ...options, '--bwlimit', '4000'),
     expectPolite(lab.admin, lab.node.path, ['tar', 'zstd']),
   ]);
-  // Only what has changed since the first copy is read while it stands still.
+  // The suspension is short because only the files that changed since the first copy are read during it.
   expect(log).toMatch(/trying 'suspend' mode instead.*copying the files.*was suspended for [012] seconds/s);
   expect((await readdir(lab.node.dataDir)).filter((name) => name.startsWith('.staging'))).toEqual([]);
   expect(log).toMatch(/excluding mount point mp1/);
@@ -200,7 +206,7 @@ test('a deduplicated backup of a container stores its files once', async () => {
     (await lab.node.cli('vzdump', '350', '--storage', 'store', '--mode', 'suspend', '--boot-test', 'all'))
       .stdout;
   expect(await run()).toMatch(/copying the files of the running.*files: .* stored.*the guest was up after/s);
-  // That somebody has read a file since does not count as a change of it.
+  // A new access time must not count as a change to the file.
   await lab.inside(350, 'touch -a /root/noise /bin/busybox');
   expect(await run()).toMatch(/files: .*, 0 B stored/);
   const found = await lab.admin.get<{ volid: string }[]>(`${lab.node.path}/storage/store/content`);

@@ -1,4 +1,7 @@
-/** Deduplicated backups: increments of a running VM, what is stored of them, restores, damage, and a worker that is killed. */
+/**
+ * Tests deduplicated backups: incremental backups of a running VM, stored chunks, restores, corruption and a
+ * killed worker.
+ */
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -22,7 +25,7 @@ beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
   folder = await mkdtemp('/tmp/ryokan-datastore-');
-  // A node gets its data folder in there.
+  // A later test creates a node's data directory inside this one, so it must be traversable.
   await chmod(folder, 0o711);
   await node.addStorage({ storage: 'store', type: 'dir', path: folder, content: 'backup', deduplicate: 1 });
   const tiny = await buildTinyGuest(testCacheDir());
@@ -86,7 +89,7 @@ async function chunks(): Promise<string[]> {
   return stdout.split('\n').filter(Boolean);
 }
 
-/** Restores the newest backup and compares its disks with those of the guest as they are now. */
+/** Restores a backup, by default the newest one, and compares its disks with the current disks of VM 440. */
 async function expectRestored(vmid: number, wanted?: string): Promise<void> {
   const volid =
     wanted ??
@@ -186,7 +189,7 @@ test('a backup server takes the increments of the same VM, and gives them back',
     await admin.call('DELETE', '/storage/pbs');
     await server.close();
   }
-  // What follows looks at the newest backup of the other storage.
+  // The following tests expect an up-to-date backup on the `store` storage.
   await backUp();
 });
 
@@ -211,7 +214,7 @@ test('all that a guest had written before its backup is in it, and nothing out o
   await waitFor(async () => (await written()) > 5, { timeout: 60, what: 'the first records' });
   await backUp({ vmid: 445 });
   const before = await written();
-  // Only what has changed since; the guest goes on writing.
+  // The second backup is incremental and runs while the guest keeps writing.
   expect(await backUp({ vmid: 445 })).toMatch(/changed since the last backup/);
   const volid = (await backups())
     .map((one) => one.volid)
@@ -270,7 +273,7 @@ test('a VM runs while it is restored, and needs its backup no more afterwards', 
   await admin.run('DELETE', `${node.path}/qemu/443`);
 });
 
-/** What file-restore says of a backup. */
+/** Returns helpers that list and download the files in a backup through the file-restore API. */
 function filesIn(volume: string) {
   const files = `${node.path}/storage/${volume.split(':')[0]}/file-restore`;
   const query = (path: string) =>

@@ -1,4 +1,7 @@
-/** What goes wrong while a guest is backed up: it keeps running, nothing is left behind, and the message says what to do. */
+/**
+ * Tests failures during a backup. The guest must keep running, nothing may be left behind, and the error
+ * message must say what to do.
+ */
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -16,7 +19,7 @@ import { booted, inGuest } from '../../support/vm/serial-shell.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** A storage with room for 4 MiB. */
+/** Mount point of a storage with a capacity of 4 MiB. */
 let small: string;
 beforeAll(async () => {
   const tiny = await buildTinyGuest(testCacheDir());
@@ -39,7 +42,7 @@ beforeAll(async () => {
     ide2: 'local:iso/tiny.iso,media=cdrom',
     scsi0: 'local:0.0625,format=raw',
   });
-  // Nothing that could be packed: 20 MB.
+  // Write 20 MB of incompressible data.
   const disk = join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw');
   await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=20']);
   await admin.run('POST', `${node.path}/qemu/420/status/start`);
@@ -60,7 +63,7 @@ async function nodeNames(): Promise<string[]> {
   return (nodes as { 'node-name': string }[]).map((one) => one['node-name']);
 }
 
-/** Begins a backup that takes a while, and waits until it reads. */
+/** Starts a bandwidth-limited backup and waits until it is reading the disk. */
 async function beginSlowly(): Promise<string> {
   const upid = await begin({ bwlimit: 2000 });
   const held = async () => (await nodeNames()).includes('moment-scsi0');
@@ -121,7 +124,7 @@ test('a backup that is stopped at any moment, while nobody else may change the g
   expect((await admin.answer('PUT', `${node.path}/qemu/420/resize`, resize)).body.toString()).toMatch(
     /locked \(backup\)/,
   );
-  // As before a shutdown of the node, which needs the guest at once.
+  // This command runs before a node shutdown, which needs the guest to be released immediately.
   await node.cli('vzdump', '--stop', '1');
   await expectUnharmed();
   expect((await admin.taskEnd(upid)).exitstatus).toBe('interrupted by signal');
@@ -149,7 +152,7 @@ test('a guest that writes much faster than its backup reads', async () => {
   expect(
     await inGuest(console, 'dd if=/dev/zero of=/dev/sda bs=1M count=12 2>/dev/null; sync; echo done'),
   ).toBe('done');
-  // The backup needs 10 s for these 20 MB.
+  // At its bandwidth limit, the backup takes 10 s for the 20 MB. The guest must finish sooner.
   expect(performance.now() - begun).toBeLessThan(9000);
   const disk = await readFile(join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw'));
   expect(disk.subarray(0, 1024 ** 2).equals(Buffer.alloc(1024 ** 2))).toBe(true);

@@ -1,4 +1,4 @@
-/** Deduplicated backups in a bucket of a real S3-compatible service. */
+/** Tests deduplicated backups in a bucket of a real S3-compatible service. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DataKey } from '../../../packages/server/src/storage/datastore/data-key.ts';
 import { addChunk } from '../../../packages/server/src/storage/datastore/datastore.ts';
@@ -40,7 +40,7 @@ async function backUp(store: BucketDatastore, vmid: number, contents: readonly s
 test.skipIf(!program)('backups share their chunks, and a collection leaves what is in use', async () => {
   const store = datastore(DataKey.create());
   const first = await backUp(store, 100, ['a', 'b'], 1000);
-  // Not finished: nothing is collected meanwhile.
+  // An unfinished backup is not listed, and it blocks garbage collection.
   expect(await store.list()).toEqual([]);
   await first.backup.finish();
   const second = await backUp(store, 100, ['a', 'c'], 500);

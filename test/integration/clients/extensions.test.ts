@@ -1,4 +1,7 @@
-/** What the contract has beyond the public API, on a running node: dry runs, Idempotency-Key, VMIDs chosen by the server. */
+/**
+ * Tests Ryokan's extensions to the public API on a running node: dry runs, Idempotency-Key and
+ * server-assigned VMIDs.
+ */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -36,7 +39,7 @@ afterAll(async () => {
 const dry = (verb: Verb, path: string, parameters: Parameters = {}, session = admin): Promise<Report> =>
   session.call<Report>(verb, path, { ...parameters, 'dry-run': 1 });
 
-/** What a dry run must leave as it is: guests, tasks, files of the storage. */
+/** Returns the state that a dry run must not change, such as guests, tasks and storage files. */
 async function state(): Promise<unknown> {
   const tasks = await admin.get<{ upid: string }[]>(`${node.path}/tasks`, { limit: 500 });
   return {

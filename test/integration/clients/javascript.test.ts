@@ -1,4 +1,7 @@
-/** JavaScript clients that nobody here wrote: npm's proxmox-api, and one made from the OpenAPI document. */
+/**
+ * Tests with third-party JavaScript clients: proxmox-api from npm, and a client generated from the OpenAPI
+ * document.
+ */
 import { Agent } from 'node:https';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import type { AxiosInstance } from 'axios';
@@ -15,7 +18,7 @@ const strict = process.env.NODE_TLS_REJECT_UNAUTHORIZED;
 beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
-  // proxmox-api has no other way to a node that signs its own certificate.
+  // proxmox-api has no other way to accept a self-signed certificate.
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';
 });
 afterAll(async () => {

@@ -1,4 +1,4 @@
-/** proxmoxer, Debian's Python client of the API, against a running node. */
+/** Tests proxmoxer, the Python API client packaged by Debian, against a running node. */
 import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -165,7 +165,8 @@ test('containers: a template is uploaded, a container of it made, changed, start
   const template = join(folder, 'busybox.tar.gz');
   await writeBusyboxTemplate(template);
   expect(await seenBy('container', { template })).toMatchObject({
-    // Its password could not be set, as nobody knows where a busybox alone keeps it; this client only looks for OK.
+    // The password cannot be set, because a bare BusyBox template has no known password file. The task must
+    // still end with OK, which is all this client checks.
     created: { exitstatus: 'OK', log: expect.arrayContaining([expect.stringMatching(/password.* not set/)]) },
     uploaded: ok,
     started: ok,
@@ -235,7 +236,8 @@ test('refused calls: 400, 403, 500 and 501 with their reasons', async () => {
 });
 
 describe('monitoring', () => {
-  // prometheus-pve-exporter, check_pve and pve-exporter give up a whole scrape when one of these fails.
+  // prometheus-pve-exporter, check_pve and pve-exporter abort the whole scrape if any of these endpoints
+  // fails.
   test.each<[string, unknown]>([
     ['/nodes/proxmoxer1/replication', []],
     ['/nodes/proxmoxer1/subscription', expect.objectContaining({ status: 'notfound' })],

@@ -24,7 +24,7 @@ const hasFuse = existsSync('/dev/fuse');
 describe('three nodes form a cluster', () => {
   const nodes = clusterNodes(3);
   const [first, second, third] = nodes as [ClusterNode, ClusterNode, ClusterNode];
-  /** Where the third shows the configuration as files. */
+  /** Mount point at which the third node exposes the config as files. */
   const files = mkdtempSync(join(tmpdir(), 'ryokan-config-'));
 
   beforeAll(async () => {
@@ -34,7 +34,7 @@ describe('three nodes form a cluster', () => {
   });
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.stop()));
-    // It is a mount until the process behind it has noticed the end of the daemon.
+    // The directory stays mounted until the FUSE process notices that the daemon has exited.
     await vi.waitFor(() => rmdirSync(files), soon);
   });
 
@@ -110,7 +110,7 @@ describe('three nodes form a cluster', () => {
   });
 
   test('one node may be lost: the others go on, show it, and have it back', async () => {
-    // All three vote by now; before that the loss of the first would stop the cluster.
+    // Wait until all three members vote. Until then, losing the first node would stop the cluster.
     const voters = async () => {
       const rows = await second.get<{ started?: number }[]>('/cluster/config/voters');
       return rows.filter(({ started }) => started === 1).length;
@@ -119,7 +119,7 @@ describe('three nodes form a cluster', () => {
     await first.kill('daemon');
     await first.kill('etcd');
     await second.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'ja');
-    // The watch of a node that was connected to the lost etcd begins anew.
+    // A node that was connected to the lost etcd member has to restart its watch.
     await vi.waitFor(
       async () => expect(await third.get('/cluster/options')).toMatchObject({ keyboard: 'ja' }),
       soon,

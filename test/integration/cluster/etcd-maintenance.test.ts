@@ -1,4 +1,7 @@
-/** What a node does for etcd, on real members: health, defragmentation, the way out of a full database, a copy that lacks something. */
+/**
+ * Tests etcd maintenance on real members: health checks, defragmentation, recovery from a full database, and
+ * repair of an incomplete local replica.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +25,7 @@ async function start(...extra: string[]): Promise<EtcdServer> {
   return server;
 }
 
-/** Of each node one; only that of the leader's node does anything. */
+/** Returns one instance per node. Only the instance on the leader's node performs maintenance. */
 function careOf(server: EtcdServer): ClusterCare[] {
   const members = server.endpoints.map((url, index) => ({ name: `pve${index + 1}`, url }));
   return members.map(

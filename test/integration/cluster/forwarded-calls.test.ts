@@ -1,4 +1,7 @@
-/** What a client of one node does with guests and storages of another: consoles, files, tasks, logins. */
+/**
+ * Tests a client of one node that works with the guests and storages of another node: consoles, files, tasks
+ * and logins.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -54,7 +57,7 @@ describe('a client of one node', () => {
     const answer = await admin.upload(path, 'far.iso', content, fields);
     expect(answer.status).toBe(200);
     const { data } = JSON.parse(answer.body.toString()) as { data: string };
-    // It warns that this is no disc.
+    // The task warns that the file is not an ISO image.
     expect((await admin.taskEnd(data)).exitstatus).toBe('WARNINGS: 1');
     expect(readFileSync(join(far.data, 'storage/template/iso/far.iso')).equals(content)).toBe(true);
     const log = `/nodes/pve2/tasks/${encodeURIComponent(data)}/log`;

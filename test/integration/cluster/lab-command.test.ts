@@ -1,4 +1,4 @@
-/** `./ryokan lab`: the cluster that people make to try things, from its first to its last command. */
+/** Tests the lifecycle of the trial cluster that `./ryokan lab` creates, from `up` to `down`. */
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ afterAll(async () => {
   if (existsSync(data)) await lab('down');
 });
 
-/** The nodes that a node sees, by its API. */
+/** Returns the names of the nodes that `node` reports as online. */
 async function seenBy(node: string): Promise<string[]> {
   const folder = join(data, node);
   const words = ['pvesh', 'get', '/cluster/status', '--output-format', 'json', '--data', folder];
@@ -40,7 +40,8 @@ test('a lab is made, a node cut off and connected again, one switched off and on
     'pve2 running',
     'pve3 running',
   ]);
-  // The password is that of the first node; those that the others made for themselves are gone.
+  // The first node's password works on all nodes. The passwords that the other nodes generated have been
+  // removed.
   const body = formOf({ username: 'admin@pve', password });
   for (const { url } of nodes) {
     const client = new HttpClient(url);

@@ -27,7 +27,7 @@ interface JoinToken {
   readonly fingerprint: string;
 }
 
-/** Whether etcd at `node` lets in who has this data folder. */
+/** Returns true if etcd on `node` accepts the credentials stored in the data directory `data`. */
 async function mayRead(data: string, node: ClusterNode): Promise<boolean> {
   const client = new EtcdClient([`https://${node.address}:2379`], clusterTls(dataPaths(data)));
   try {

@@ -10,9 +10,9 @@ import { type EtcdServer, etcdMissing, startEtcd } from '../../support/cluster/s
 import { type ClusterNodeOptions, openClusterNode } from '../../support/cluster/store-node.ts';
 import { type FaultyRelay, startRelay } from '../../support/cluster/store-relay.ts';
 
-/** Milliseconds that commits get in these tests. */
+/** Commit timeout for these tests, in ms. */
 const timeout = 1500;
-/** What a machine that is busy with other tests may add. */
+/** Extra time allowed on a machine that is busy with other tests, in ms. */
 const slack = 3000;
 
 const closing: (() => unknown)[] = [];
@@ -42,7 +42,7 @@ async function relay(target: string): Promise<FaultyRelay> {
   return started;
 }
 
-/** Paths and texts of the changes that a watch of everything has seen. */
+/** Watches the whole store and returns an array that collects each change as `path=text`. */
 function seenBy(store: ConfigStore): string[] {
   const seen: string[] = [];
   store.watch('', (changes) => {
@@ -57,7 +57,7 @@ async function expectUnavailable(work: () => Promise<unknown>): Promise<void> {
   expect(performance.now() - start).toBeLessThan(timeout + slack);
 }
 
-/** Waits until commits work again, as a caller who tries once more would. */
+/** Retries a commit until it succeeds, as a real caller would. */
 function works(store: ConfigStore, path: string, text: string): Promise<number> {
   return vi.waitFor(() => put(store, path, text), { timeout: 20_000, interval: 100 });
 }
@@ -145,7 +145,8 @@ describe.skipIf(etcdMissing())('the way to etcd fails', () => {
     const revision = await store.commit(condition, [{ path: 'a', text: '2' }]);
     expect(way.lost()).toBe(1);
     expect(store.get('a')).toEqual({ path: 'a', text: '2', revision });
-    // A new document asks for the end of its history first, hence the second half of the request's text.
+    // A commit that creates a document first queries the end of its history. Match on `request_put` to drop
+    // the response to the write instead of the response to that query.
     way.loseAnswerTo('request_put');
     await store.commit([{ path: 'b', revision: 0 }], [{ path: 'b', text: '1' }]);
     expect(way.lost()).toBe(2);
@@ -198,7 +199,7 @@ describe.skipIf(etcdMissing())('the way to etcd fails', () => {
     const [etcd, restored] = [await server(), await server()];
     const way = await relay(etcd.endpoints[0] ?? '');
     const store = await open([way.endpoint]);
-    // As after a restore, which lets revisions go on where no node has been yet.
+    // Simulates a restore, which advances the revision beyond any that a node has seen.
     const later = async (node: ConfigStore) => {
       for (let i = 0; i < 20; i++) await put(node, 'a', `${i}`);
     };
@@ -238,7 +239,7 @@ async function compact(etcd: EtcdServer, revision: number): Promise<void> {
   expect(answer.status).toBe(200);
 }
 
-/** A CA and one certificate of it for server and client. */
+/** Creates a CA and one certificate signed by it, valid for both server and client use. */
 function certificates(): { ca: string; cert: string; key: string } {
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-etcd-tls-'));
   closing.push(() => rmSync(folder, { recursive: true }));

@@ -16,7 +16,7 @@ describe.skipIf(missing)('one etcd member', () => {
 
   afterAll(() => server?.stop());
 
-  // Every check has a prefix of its own, which is faster than a server of its own.
+  // Each test uses its own key prefix, which is faster than starting a server per test.
   const fresh = () => ({ endpoints: server.endpoints, prefix: `/check${checks++}` });
 
   storeConformance('etcd', async () => {
@@ -36,7 +36,7 @@ describe.skipIf(missing)('one etcd member', () => {
     expect(keys.filter((key) => key.startsWith(`${options.prefix}/doc/`))).toEqual([
       `${options.prefix}/doc/storage.cfg`,
     ]);
-    // And the generation.
+    // Expect the document, its 100 history entries and the generation key.
     expect(keys.length).toBe(102);
     await store.close();
   });
@@ -54,7 +54,7 @@ describe.skipIf(missing)('one etcd member', () => {
   });
 
   test('10,000 documents, and 15 large ones, are read in pages when a store is opened', async () => {
-    // All at once is a burst that takes etcd seconds on a slow disk.
+    // Use a long timeout, because this burst of writes takes etcd several seconds on a slow disk.
     const options = { ...fresh(), timeout: 60_000 };
     const store = await openClusterNode(options);
     const write = (count: number, text: string, path: (index: number) => string, batch: number) =>

@@ -19,7 +19,8 @@ beforeEach(() => {
 });
 
 afterEach(() => {
-  // Connections that were closed keep their files until the garbage collector comes, so the mount may be busy.
+  // Closed connections keep their files open until they are garbage collected, so the mount may still be
+  // busy.
   mount('umount', '--lazy');
   rmdirSync(folder);
 });

@@ -29,7 +29,7 @@ function integrity(file: string): string[] {
   return result.map(([line]) => line);
 }
 
-/** The number in each document of the writer. */
+/** Returns the sequence number stored in each of the writer's documents. */
 function numbers(file: string): number[] {
   const store = openSqliteStore(file);
   const found = store.list('w/').map((doc) => Number.parseInt(doc.text, 10));
@@ -45,11 +45,11 @@ test(`${rounds} times kill -9 in the middle of writing: no acknowledged change i
     await writer.reached(last + 1);
     await sleep(Math.random() * 60);
     await writer.kill();
-    // Nobody else has the file open: this is the first opening after the cut, which recovers the log.
+    // No other process has the file open, so this first open after the kill recovers the write-ahead log.
     const found = numbers(file);
     expect(found.length).toBe(4);
     expect(new Set(found).size, `documents of one transaction: ${found}`).toBe(1);
-    // What was written but not yet printed may be there as well: one at most.
+    // At most one more commit may have completed before the writer could print its number.
     expect([writer.acknowledged(), writer.acknowledged() + 1]).toContain(found[0]);
     expect(found[0]).toBeGreaterThan(last);
     expect(integrity(file)).toEqual(['ok']);
@@ -92,7 +92,7 @@ test('several processes write at once: every acknowledged change is there', asyn
   const store = openSqliteStore(file);
   const revisions: number[] = [];
   store.watch('', (changes) => revisions.push(changes[0]?.revision ?? 0));
-  // All open the new file at the same moment.
+  // All writers open the new database file at the same time.
   const names = ['a', 'b', 'c'];
   const writers = names.map((name) => program.start(file, name));
   await Promise.all(writers.map((writer) => writer.reached(30)));

@@ -1,4 +1,7 @@
-/** OCI images as templates: layers, owners and program of honest ones, and images made to reach out of the tree. */
+/**
+ * Tests OCI images as templates: the layers, owners and entrypoint of normal images, and malicious images
+ * that try to escape the root file system.
+ */
 import { chmod, lstat, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +31,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
-// As the product's processes have it.
+// Use the same umask as the production processes.
 process.umask(0o077);
 const unpack = (more: Partial<UnpackOptions> = {}) =>
   unpackTemplate({ archive, root, ids, log: () => {}, ...more });
@@ -82,7 +85,7 @@ describe.each([
     expect([app.uid, app.mode & 0o7777]).toEqual([owner, 0o4755]);
     expect([srv.uid, srv.gid]).toEqual([owner + 33, owner + 44]);
     expect(await readdir(join(root, 'srv'))).toEqual([]);
-    // Nothing is left of what the layers took.
+    // The scratch space used for the layers has been removed.
     expect(await readdir(join(folder, 'cache'))).toEqual(['app_1.tar']);
     expect(told).toEqual([expect.stringContaining(join(folder, 'cache/.staging-'))]);
   });

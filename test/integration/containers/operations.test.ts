@@ -1,6 +1,6 @@
 /**
- * What is done to a container that runs, and what goes wrong with it: mount points plugged in and out, suspended and
- * resumed, hook scripts, consoles, an init that does not listen, processes that are killed.
+ * Tests operations on a running container and their failures: mount point hotplug, suspend and resume, hook
+ * scripts, consoles, an unresponsive init and killed processes.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, mkdir, readdir, truncate, writeFile } from 'node:fs/promises';
@@ -232,7 +232,7 @@ test('a document edited into nonsense: it can be paused and stopped, and is repa
   expect((await by(lab.admin, `${good}mp9: /etc,mp=/x\n`)).reason).toMatch(/only root/);
   await lab.node.cli('pvesh', 'set', document, '--text', good);
   expect((await by(lab.admin, good)).reason).toMatch(/CT 400 is not damaged/);
-  // Root alone edits a document that is whole, for lines that have no option.
+  // Only root may edit an intact config document, to add lines for which there is no API option.
   vi.stubEnv('EDITOR', 'sed -i $alxc.environment:RAW=line');
   await lab.node.cli('pct', 'edit', '400');
   vi.unstubAllEnvs();
@@ -269,7 +269,7 @@ test('an init that does not listen: a shutdown says so, can be overruled, and st
   expect((await state()).status).toBe('stopped');
 });
 
-/** Kills the worker of a task, some milliseconds after its beginning. */
+/** Kills the worker of a task after a delay in ms, and waits for the task to end. */
 async function breakOff(upid: string, wait: number): Promise<void> {
   await sleep(wait);
   await killWorker(upid);
@@ -336,7 +336,7 @@ test('a file system that no container uses can be unmounted while they run; a di
   await mkdir(node);
   await run('mount', ['-t', 'tmpfs', 'tmpfs', node]);
   try {
-    // As systemd makes all mounts.
+    // systemd makes all mounts shared.
     await run('mount', ['--make-shared', node]);
     for (const path of ['disk', 'used/inner one']) await mkdir(join(node, path), { recursive: true });
     await run('mount', ['-o', 'loop', image, join(node, 'disk')]);
@@ -349,7 +349,7 @@ test('a file system that no container uses can be unmounted while they run; a di
     await run('umount', [join(node, 'used/inner one')]);
     await run('mount', ['-t', 'tmpfs', 'tmpfs', join(node, 'used')]);
     expect(await lab.inside(401, 'cat "/used/inner one/file"')).toBe('inner');
-    // What comes later can be plugged in, nevertheless.
+    // A file system that is mounted after the start can still be hotplugged.
     await run('mount', ['-o', 'loop', image, join(node, 'disk')]);
     await lab.node.cli('pct', 'set', '401', '--mp1', `${node}/disk,mp=/disk`);
     expect(await lab.inside(401, 'ls /disk')).toBe('lost+found');

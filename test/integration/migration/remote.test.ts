@@ -63,7 +63,7 @@ describe('a guest moves to another cluster', () => {
     await expect(here.cli(...move)).rejects.toThrow('--online 1');
     const slow = here.cli(...move, '--online', '1', '--bwlimit', '1');
     slow.catch(() => {});
-    // QEMU is there by now, and gets the disks.
+    // Wait until QEMU is running on the target and receiving the disks.
     await vi.waitFor(async () => expect(await there.cli('qm', 'status', '202')).toContain('running'), soon);
     const list = ['get', '/nodes/pve1/tasks', '--source', 'active', '--output-format', 'json'];
     const [task] = JSON.parse(await here.cli('pvesh', ...list)) as { upid: string }[];

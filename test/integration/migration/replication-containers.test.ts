@@ -18,7 +18,7 @@ describe('a copy of a container on another node', () => {
   beforeAll(async () => {
     for (const node of nodes) {
       await node.up();
-      // The path of the storage is inside the data folder, so that each node has its own.
+      // The storage path is inside the data directory, so each node has its own storage.
       const image = `${node.data}.btrfs`;
       await run('truncate', ['--size', '256M', image]);
       await run('mkfs.btrfs', ['-q', image]);
@@ -63,7 +63,7 @@ describe('a copy of a container on another node', () => {
     const log = await first.cli('pct', 'migrate', '100', 'pve2', '--restart', '1');
     expect(log).toMatch(/the container was down for \d+ ms/);
     expect(await inside(second, 'cat /file')).toBe('one\ntwo');
-    // What it has left is the copy from now on.
+    // After the migration, the volume left on the source node becomes the replica.
     expect(await second.cli('pvesr', 'list')).toContain('local/pve1');
     await inside(second, 'echo three >> /file');
     await second.cli('pvesr', 'schedule-now', '100-0');

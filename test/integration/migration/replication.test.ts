@@ -13,13 +13,16 @@ describe('a copy of a VM on another node', () => {
   const nodes = clusterNodes(2);
   const [first, second] = nodes as [ClusterNode, ClusterNode];
   const images = (node: ClusterNode) => join(node.data, 'storage/images/100');
-  /** As the guest would. */
+  /** Writes to the disk through QEMU, as the guest would. */
   const write = (pattern: string, node = first) => {
     const path = `/nodes/${node.name}/qemu/100/monitor`;
     return node.cli('pvesh', 'create', path, '--command', `qemu-io -d scsi0 "${pattern}"`);
   };
   const replicate = () => first.cli('pvesr', 'schedule-now', '100-0');
-  /** Both disks as the same bytes; QEMU has one of them open. */
+  /**
+   * Asserts that the disks are identical on both nodes. `-U` is needed because QEMU has the source images
+   * open.
+   */
   const expectSame = async () => {
     const disks = readdirSync(images(first));
     expect(readdirSync(images(second)).sort()).toEqual(disks.sort());
@@ -108,7 +111,7 @@ describe('a copy of a VM on another node', () => {
       const path = `/nodes/${node.name}/qemu/200/monitor`;
       return node.cli('pvesh', 'create', path, '--command', `qemu-io -d scsi0 "${pattern}"`);
     };
-    /** Of the disk in a snapshot, or as it is now. */
+    /** Returns the checksum of the disk at `snapshot`, or of its current state if no snapshot is given. */
     const checksum = async (node: ClusterNode, snapshot?: string) => {
       const raw = join(node.data, 'state.raw');
       const state = snapshot === undefined ? [] : ['-l', `snapshot.name=${snapshot}`];
@@ -179,7 +182,7 @@ describe('a copy of a VM on another node', () => {
     test('goes on after a failure, without what was not copied', async () => {
       await second.cli('qm', 'snapshot', '200', 'late');
       await second.cli('qm', 'stop', '200');
-      // Its etcd goes on: two nodes alone have no quorum.
+      // Kill only the daemon. Its etcd keeps running, because one of two nodes has no quorum on its own.
       await second.kill('daemon');
       const recovered = await first.cli('pvecm', 'recover-guests', 'pve2', '--powered-off', '1');
       expect(recovered).toContain("Snapshot 'late' of VM 200 was taken after the last replication");

@@ -1,4 +1,7 @@
-/** Rate, VLAN options, owner and MTU of taps, in a namespace of their own with what this machine's kernel can. */
+/**
+ * Tests the rate limit, VLAN options, owner and MTU of tap devices in a separate network namespace, as far as
+ * the host kernel supports them.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -19,7 +22,7 @@ beforeAll(async () => {
 
 afterAll(() => lab.close());
 
-/** Queueing disciplines of a device, by kind. */
+/** Returns the options of the device's queueing disciplines, keyed by kind. */
 async function disciplines(device: string): Promise<Record<string, { rate?: number; burst?: number }>> {
   const text = await lab.inside('node', 'tc', '-json', 'qdisc', 'show', 'dev', device);
   const found = JSON.parse(text) as { kind: string; options: object }[];
@@ -38,7 +41,7 @@ test('without an MTU of its own a tap has that of the bridge', async () => {
 
 test('a rate limits both directions, changes and goes', async () => {
   await lab.call('node', 'createTap', tap, { ...port, rate: 2 });
-  // tc counts bytes.
+  // tc reports rates in bytes per second.
   expect(await disciplines(tap)).toMatchObject({ tbf: { rate: 2 * 1024 ** 2 }, ingress: {} });
   expect(await disciplines('ifb100i0')).toMatchObject({ tbf: { rate: 2 * 1024 ** 2 } });
   await lab.call('node', 'configureTap', tap, { bridge: 'br0', rate: 0.5 });
@@ -114,7 +117,7 @@ test('with an uplink a VLAN gets a bridge of its own, or the kernel’s lack is 
 test("another node's device in use is neither replaced nor removed", async () => {
   await lab.call('node', 'createTap', tap, { ...port, uid: 0, dataDir: '/srv/other' });
   expect(await lab.inside('node', 'ip', 'link', 'show', tap)).toContain('ryokan /srv/other');
-  // A process that has the tap open, as QEMU has.
+  // Hold the tap open with a QEMU process, as a running guest would.
   const namespace = (await lab.inside('node', 'ip', 'netns', 'identify')).trim();
   const guest = spawn(
     'ip',
@@ -149,7 +152,7 @@ test("another node's device in use is neither replaced nor removed", async () =>
     guest.kill('SIGKILL');
     await once(guest, 'exit');
   }
-  // What the other node left behind unused is no obstacle.
+  // Once the other node's tap is no longer in use, it can be replaced.
   await lab.call('node', 'createTap', tap, port);
   expect(await lab.inside('node', 'ip', 'link', 'show', tap)).toContain(`ryokan ${lab.dataDir}`);
   await lab.call('node', 'removeTap', tap);

@@ -11,7 +11,7 @@ import {
 import { createNamespace, type NetworkNamespace } from '../../support/network/network-namespace.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
-/** The firewall lets in answers only. */
+/** Firewall rules that accept only packets of established or related connections. */
 const rules = `table inet guard {
   chain in {
     type filter hook input priority 0; policy drop;
@@ -46,7 +46,7 @@ afterAll(async () => {
   await inside?.remove();
 });
 
-/** Runs a line of JavaScript inside; what the test writes goes to its input. */
+/** Runs JavaScript in the given network namespace, with stdin and stdout piped to the test. */
 function script({ prefix }: NetworkNamespace, text: string) {
   const [program = '', ...rest] = [...prefix, process.execPath, '-e', text];
   return spawn(program, rest, { stdio: ['pipe', 'pipe', 'inherit'] });

@@ -1,4 +1,7 @@
-/** What clients of the public API rely on, against a running node: client-contracts of transport, envelope and login. */
+/**
+ * Tests the client contracts of the public API against a running node: transport, response envelope and
+ * login.
+ */
 import { connect as connectPlain } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { gunzipSync } from 'node:zlib';

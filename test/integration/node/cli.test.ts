@@ -1,4 +1,4 @@
-/** The command line client on a running node: what people type, what scripts read, and the exit codes they test. */
+/** Tests the CLI against a running node: interactive commands, output that scripts parse, and exit codes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
@@ -24,7 +24,7 @@ afterAll(async () => {
   if (folder) await rm(folder, { recursive: true, force: true });
 });
 
-/** Any way to end is fine: the test looks at the code. */
+/** Runs the CLI without throwing on failure, so that the test can check the exit code. */
 const cli = (...args: string[]) => node.cliWith({ okCodes: [0, 1, 2, 130, 255] }, ...args);
 const words = (text: string) => cli(...text.split(' '));
 const program = () => join(process.env.RYOKAN_TEST_CHECKOUT ?? projectRoot, 'bin', 'qm');
@@ -36,7 +36,7 @@ interface Collected {
   readonly code: Promise<number | null>;
 }
 
-/** `qm ...` as a process of its own, to be sent signals. */
+/** Spawns `qm` as a separate process, so that the test can send it signals. */
 function start(...args: string[]): Collected {
   const child = spawn(program(), args, { env: environment(), stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
@@ -133,7 +133,7 @@ describe('guests', () => {
   });
 });
 
-/** Is a task of this type running now? */
+/** Returns true if a task of this type is running. */
 async function taskRuns(type: string): Promise<boolean> {
   const { stdout } = await cli(
     ...['pvesh', 'get', `/nodes/${node.name}/tasks`, '--source', 'active', '-o', 'json'],
@@ -144,7 +144,7 @@ async function taskRuns(type: string): Promise<boolean> {
 describe('storage', () => {
   test('upload, list, path and free', async () => {
     const file = join(folder, 'tool.iso');
-    // An ISO 9660 image by its volume descriptor at 32 KiB.
+    // The volume descriptor at 32 KiB identifies the file as an ISO 9660 image.
     const image = Buffer.alloc(64 * 1024);
     image.write('\x01CD001\x01', 0x8000, 'latin1');
     await writeFile(file, image);

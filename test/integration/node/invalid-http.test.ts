@@ -1,4 +1,4 @@
-/** Clients that break the rules of HTTP, or mean harm: the node goes on serving everybody else. */
+/** Tests that the node keeps serving other clients while one client violates HTTP or is malicious. */
 import { readdir, readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -28,14 +28,14 @@ afterAll(async () => {
   await node?.stop();
 });
 
-/** Pids of the daemon and its children (gateway, workers). */
+/** Returns the PIDs of the daemon and its children (gateway and workers). */
 async function nodeProcesses(): Promise<number[]> {
   const daemon = await node.daemonPid();
   const children = await readFile(`/proc/${daemon}/task/${daemon}/children`, 'utf8');
   return [daemon, ...children.trim().split(' ').filter(Boolean).map(Number)];
 }
 
-/** Largest resident memory that one of them has ever had, in bytes. */
+/** Returns the highest peak resident memory among the node's processes, in bytes. */
 async function peakMemory(): Promise<number> {
   const peaks = (await nodeProcesses()).map(async (pid) => {
     const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
@@ -44,7 +44,7 @@ async function peakMemory(): Promise<number> {
   return Math.max(...(await Promise.all(peaks)));
 }
 
-/** An ordinary client's call, which must be answered quickly whatever happens beside it. */
+/** Asserts that a normal client still gets a prompt response. */
 async function expectQuickAnswer(): Promise<void> {
   const begun = performance.now();
   expect(await admin.get('/version')).toMatchObject({ version: expect.any(String) });
@@ -67,7 +67,7 @@ describe('a body of 1 GiB', () => {
     );
     const sent = await sendZeros(connection, gibibyte);
     const answer = await connection.closed(20);
-    // A refused client that keeps on sending may see the connection reset before it sees the answer.
+    // A rejected client that keeps sending may see the connection reset before it receives the response.
     if (answer !== '') expect(answer).toMatch(/^HTTP\/1\.1 501 for data too large\r\n/);
     expect(sent).toBeLessThan(64 * 1024 * 1024);
     expect((await peakMemory()) - before).toBeLessThan(64 * 1024 * 1024);
@@ -99,7 +99,7 @@ describe('a body of 1 GiB', () => {
         'Content-Length': gibibyte,
       }),
     );
-    // Up to the blank line before the field's value.
+    // Send everything up to the start of the field's value.
     connection.socket.write(body.subarray(0, body.indexOf('\r\n\r\n') + 4));
     await sendZeros(connection, 256 * 1024 * 1024);
     connection.socket.destroy();
@@ -152,7 +152,7 @@ describe('a client that goes away', () => {
       });
       await admin.run('DELETE', `${node.path}/qemu/301`);
     }
-    // Nothing of it holds a lock: the VMID can be used.
+    // Reusing the VMID proves that no lock is still held.
     await admin.run('POST', `${node.path}/qemu`, { vmid: 301 });
     await admin.run('DELETE', `${node.path}/qemu/301`);
   });
@@ -179,7 +179,7 @@ describe('a client that goes away', () => {
 });
 
 describe('slow-loris', () => {
-  /** Opens `count` connections and has each send `text` at one byte a second, until the server closes. */
+  /** Opens `count` connections that each send `text` at one byte per second until the server closes them. */
   async function crawl(count: number, text: string): Promise<RawConnection[]> {
     const connections = await Promise.all(Array.from({ length: count }, () => openRaw(node.port)));
     for (const connection of connections) void sendSlowly(connection, text, 1000);
@@ -239,7 +239,7 @@ describe('the rules of the public API', () => {
     const connection = await openRaw(node.port);
     connection.socket.write(requestHead(verb, '/api2/json/version', { Connection: 'close' }));
     const answer = await connection.closed(5);
-    // The HTTP parser refuses a verb that it does not know, and does not say which.
+    // The HTTP parser rejects an unknown method without reporting its name.
     const name = verb === 'BREW' ? '' : `'${verb}' `;
     expect(answer).toMatch(new RegExp(`^HTTP/1\\.1 501 method ${name}not available\r\n`));
   });

@@ -1,4 +1,4 @@
-/** Uploads and downloads that must fail, and leave nothing behind. */
+/** Tests uploads and downloads that must fail without leaving files behind. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
@@ -23,7 +23,7 @@ let admin: ApiSession;
 let upload: string;
 let before: readonly string[];
 
-/** Looks like an ISO image as far as anybody checks: the descriptor of ISO 9660 in sector 16. */
+/** Minimal content that passes the ISO check: an ISO 9660 volume descriptor in sector 16. */
 const isoContent = Buffer.alloc(64 * 1024);
 isoContent.write('\x01CD001\x01', 16 * 2048, 'latin1');
 const isoSha256 = createHash('sha256').update(isoContent).digest('hex');
@@ -43,7 +43,7 @@ afterAll(async () => {
   await node?.stop();
 });
 
-/** Uploads and gives the failure's text, from the answer or from the task. */
+/** Attempts an upload that must fail. Returns the error message from the response or the task. */
 async function uploadFailure(fileName: string, fields: Readonly<Record<string, string>>, path = upload) {
   const answer = await admin.upload(path, fileName, isoContent, fields);
   const { data, message = '', errors = {} } = jsonOf<string | null>(answer);
@@ -175,7 +175,7 @@ describe('an upload', () => {
       const answer = await admin.upload(upload, fileName, isoContent, { content: 'iso', ...naming });
       if (answer.status === 200) await admin.taskEnd(jsonOf<string>(answer).data);
       const added = (await storedFiles(node)).filter((path) => !before.includes(path));
-      // Either refused, or one file in the folder of ISO images under a harmless name.
+      // The upload is either rejected or stored as one file with a sanitized name in the ISO directory.
       expect(added.length).toBeLessThanOrEqual(1);
       for (const path of added) {
         expect(path).toMatch(/^storage\/template\/iso\/[A-Za-z0-9_][A-Za-z0-9_.-]*\.iso$/);
@@ -216,7 +216,7 @@ describe('a download', () => {
   beforeAll(async () => {
     server = createServer((request, response) => {
       if (request.url === '/short.iso') {
-        // Promises more than it sends.
+        // The Content-Length header is larger than the body.
         response.writeHead(200, { 'Content-Length': isoContent.length * 2 });
         response.write(isoContent, () => response.socket?.destroy());
       } else if (request.url === '/good.iso') response.end(isoContent);

@@ -1,4 +1,7 @@
-/** The list of resources on a node with many guests: who sees what, and that the answers kept ready are never old. */
+/**
+ * Tests the resource list on a node with many guests. Checks permission filtering and that cached responses
+ * are never stale.
+ */
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -31,7 +34,7 @@ afterAll(async () => {
   await node?.stop();
 });
 
-/** A user with the given roles by path. */
+/** Creates and logs in a user with the given roles, keyed by ACL path. */
 async function user(name: string, roles: Readonly<Record<string, string>>): Promise<ApiSession> {
   const userid = `${name}@pve`;
   await admin.call('POST', '/access/users', { userid, password: 'secret-of-a-test' });
@@ -75,7 +78,7 @@ test('a change shows in the next answer', async () => {
     expect((await names()).get(firstVmid)).toBe(name);
     expect((await names()).get(firstVmid + 1)).toBe(before.get(firstVmid + 1));
   }
-  // With a warning: the guest's disk is in its configuration only.
+  // The task ends with a warning because the guest's disk exists only in its config.
   await admin.taskEnd(await admin.call<string>('DELETE', `${node.path}/qemu/${firstVmid + count - 1}`));
   expect((await names()).has(firstVmid + count - 1)).toBe(false);
 });
@@ -85,7 +88,7 @@ test('others see what their rules allow, and no more once these change', async (
   expect(vmids(await rows(one))).toEqual([firstVmid]);
   const nobody = await user('nobody', {});
   expect(vmids(await rows(nobody))).toEqual([]);
-  // The node without its measurements, also after an administrator's list was made.
+  // The node is listed without metrics, even after the list was built for an administrator.
   expect((await rows(nobody)).find((row) => row.type === 'node')?.maxmem).toBeUndefined();
   expect((await rows(admin)).find((row) => row.type === 'node')?.maxmem).toBeGreaterThan(0);
   const most = await user('most', { '/': 'PVEAdmin', [`/vms/${firstVmid}`]: 'NoAccess' });

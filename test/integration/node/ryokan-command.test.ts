@@ -1,4 +1,6 @@
-/** `./ryokan up`, `down` and `status` as a person uses them: real processes, real data folders, wrong inputs. */
+/**
+ * Tests `./ryokan up`, `down` and `status` with real processes and data directories, including invalid input.
+ */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -24,11 +26,11 @@ import { type Lab, openLab } from '../../support/network/network-lab.ts';
 
 const ryokan = fileURLToPath(new URL('../../../ryokan', import.meta.url));
 let folder = '';
-/** Data folders to be taken down whatever a test does. */
+/** Data directories whose nodes are shut down after each test, whatever its outcome. */
 const started = new Set<string>();
 
 beforeAll(() => {
-  // Short: socket paths below it have a limit.
+  // Keep the path short, because the length of Unix socket paths below it is limited.
   folder = mkdtempSync(join(tmpdir(), 'ryo-'));
   chmodSync(folder, 0o755);
 });
@@ -55,7 +57,7 @@ function command(args: string[], env: NodeJS.ProcessEnv = {}, prefix: string[] =
   });
 }
 
-/** The body of an answer with status 200, whatever the certificate. */
+/** Fetches `url` without verifying the certificate, asserts status 200 and returns the body. */
 function httpsGet(url: string): Promise<string> {
   return new Promise((resolve, reject) => {
     get(url, { rejectUnauthorized: false }, (response) => {
@@ -75,7 +77,7 @@ async function freePort(): Promise<number> {
 
 const aptCalls = () => join(folder, 'apt-calls');
 
-/** A folder for the PATH whose apt and npm fail, and note that they were called. */
+/** Returns a directory for PATH with apt and npm stubs that record their calls and fail. */
 async function withoutApt(): Promise<string> {
   const bin = join(folder, 'bin-without-apt');
   mkdirSync(bin, { recursive: true });
@@ -104,7 +106,10 @@ const upArgs = async (data: string) => [
   'pve1',
 ];
 
-/** Fails with exactly one line on stderr, which contains `text`, and leaves no data folder. */
+/**
+ * Asserts that the command fails with a single line on stderr that contains `text`. If `data` is given, also
+ * asserts that this directory does not exist.
+ */
 async function refused(outcome: Promise<Outcome>, text: string, data?: string): Promise<void> {
   const { code, stderr, stdout } = await outcome;
   expect(stderr.trim().split('\n')).toHaveLength(1);
@@ -133,7 +138,8 @@ describe('up, status, down', () => {
     const { pid } = facts as { pid: number };
     expect(processStat(pid)?.state).toMatch(/[SR]/);
 
-    // A session of its own: it stays when the terminal goes, and has no terminal to read from.
+    // The daemon leads its own session, so it has no controlling terminal and survives when the terminal
+    // closes.
     const session = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ')[3];
     expect(Number(session)).toBe(pid);
 
@@ -185,7 +191,8 @@ describe('up, status, down', () => {
     expect((await command(['status', '--data', data])).code).toBe(3);
   });
 
-  // Failed once, at a load of 7 on 2 cores, and in none of ten other runs: what was said is shown, and it is tried again.
+  // This test can be flaky under heavy load (1 of 11 runs failed, at a load average of 7 on 2 cores), so the
+  // assertion message includes each command's stderr.
   test('two at the same moment on the same data: one runs, the other says so', async () => {
     const data = newData();
     const calls = [await upArgs(data), await upArgs(data), await upArgs(data)];
@@ -204,7 +211,7 @@ describe('up, status, down', () => {
     const data = newData();
     mkdirSync(join(data, 'run'), { recursive: true });
     mkdirSync(join(data, 'pki'));
-    // Process 1 started at another moment: the one that is meant has ended.
+    // The start time does not match that of PID 1, so the PID file refers to a process that has exited.
     writeFileSync(join(data, 'run', 'daemon.pid'), '1 999999999\n');
     const outcome = await command([...(await upArgs(data)), '--detach']);
     expect(outcome.code, outcome.stderr).toBe(0);
@@ -217,7 +224,7 @@ describe('up, status, down', () => {
     process.kill(pid, 'SIGKILL');
     await expect.poll(() => isAlive(pid)).toBe(false);
     expect((await command(['status', '--data', data])).code).toBe(3);
-    // Its gateway ends by itself and frees the port.
+    // The orphaned gateway exits by itself and frees the port.
     await expect
       .poll(async () => (await command(['up', '--data', data, '--detach'])).code, {
         timeout: 20_000,
@@ -231,7 +238,7 @@ test('a checkout in a home folder that only its owner may enter', async () => {
   const home = join(folder, 'private');
   mkdirSync(join(home, 'ryokan'), { recursive: true });
   chmodSync(home, 0o700);
-  // The same checkout at a second place, seen by this one command and its node only.
+  // Bind-mount the checkout in a private mount namespace that only this command and its node can see.
   const script = `mount --bind "$1" ${home}/ryokan && shift 2 && exec ${home}/ryokan/ryokan "$@"`;
   const inside = ['unshare', '--mount', 'sh', '-c', script, 'sh', dirname(ryokan)];
   const args = await upArgs(newData());
@@ -456,7 +463,7 @@ describe('refusals, one clear line each, nothing half done', () => {
     const bin = join(folder, `bin-${version}`);
     mkdirSync(bin);
     writeFileSync(join(bin, 'node'), `#!/bin/sh\necho ${version}\n`, { mode: 0o755 });
-    // Without apt-get on the path: the test must not install anything.
+    // Keep apt-get off PATH so that the test cannot install anything.
     for (const name of ['uname', 'id', 'readlink', 'dirname', 'dpkg-query']) {
       writeFileSync(join(bin, name), `#!/bin/sh\nexec /usr/bin/${name} "$@"\n`, { mode: 0o755 });
     }

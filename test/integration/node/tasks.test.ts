@@ -1,4 +1,7 @@
-/** Tasks are processes: they outlive the daemon, and a dead one leaves nothing behind. */
+/**
+ * Tests that tasks run as separate processes, which outlive the daemon and leave nothing behind when they are
+ * killed.
+ */
 import { readdir, readFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -16,7 +19,7 @@ let slowUrl: string;
 beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
-  // A download that never ends: a task that runs as long as a test wants.
+  // Serve a download that never finishes, so a test can keep a task running as long as it needs.
   slow = createServer((_request, response) => {
     response.writeHead(200, { 'Content-Length': 100_000_000 });
     response.write(Buffer.alloc(300_000, 7));
@@ -44,7 +47,7 @@ async function running(upid: string): Promise<boolean> {
   return status.status === 'running';
 }
 
-/** Everything that a task of this test could leave. */
+/** Lists the files that a task in these tests could leave behind. */
 async function leftovers(): Promise<string[]> {
   const below = async (path: string) =>
     (await readdir(join(node.dataDir, path), { recursive: true }).catch(() => [])).map(
@@ -115,7 +118,7 @@ test('a killed worker: the task failed, locks are free, half-made volumes are go
   expect(end.exitstatus).toMatch(/unexpectedly/);
   expect(end.log.at(-1)).toMatch(/^TASK ERROR: /);
   expect(await leftovers()).toEqual([]);
-  // The same work can begin again at once.
+  // The locks are released, so the same download can start again immediately.
   const again = await startSlow('killed.iso');
   await admin.call('DELETE', `${node.path}/tasks/${again}`);
   await admin.taskEnd(again, 15);
@@ -130,12 +133,12 @@ test('a killed creation gives the VMID and its disks back', async () => {
       scsi1: 'local:1',
       scsi2: 'local:1',
     });
-    // At different moments of the work.
+    // Kill the worker at a different point in each round.
     await new Promise((done) => setTimeout(done, round * 15));
     try {
       process.kill(pidOf(upid), 'SIGKILL');
     } catch {
-      // It was through already.
+      // The worker has already exited.
     }
     const end = await admin.taskEnd(upid, 15);
     const images = (await readdir(join(node.dataDir, 'storage/images/160')).catch(() => [])).length;

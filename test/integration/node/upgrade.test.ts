@@ -1,4 +1,7 @@
-/** Another build takes over a node whose guests run: they go on, and do all that they did before. */
+/**
+ * Tests upgrading a node to a new build while guests are running. The guests must keep running and support
+ * all the same operations.
+ */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -11,14 +14,17 @@ import { onSerial } from '../../support/vm/serial-shell.ts';
 
 const missing = await oldReleaseMissing();
 
-/** Not the container of old-data.test.ts, which may run at the same time: control groups carry the node's name. */
+/**
+ * The container ID differs from the one in old-data.test.ts, which may run concurrently with the same node
+ * name and would share its cgroup.
+ */
 const guests = ['qemu/100', 'qemu/106', 'lxc/202'];
 
 let root: string;
 let node: TestNode;
 let admin: ApiSession;
 const pids = new Map<string, number | undefined>();
-/** Headers of a login to the old build. */
+/** Authentication headers of a session created on the old build. */
 let session: Readonly<Record<string, string>>;
 
 const vm = (vmid: number, rest: string) => `${node.path}/qemu/${vmid}${rest}`;
@@ -36,7 +42,7 @@ describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : 
     root = folder;
     const before = await startNode({ name: 'old1', dataDir: join(root, 'data'), checkout });
     const old = await before.admin();
-    // The controller is one whose disks go without the guest's help.
+    // Disks on this controller can be hot-unplugged without the guest's cooperation.
     await old.run('POST', `${before.path}/qemu`, {
       vmid: 106,
       memory: 16,
@@ -97,7 +103,7 @@ describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : 
   });
 });
 
-/** Keys whose change waits for a restart. */
+/** Returns the config keys with pending changes. */
 async function pending(vmid: number): Promise<string[]> {
   const rows = await admin.get<{ key: string; pending?: unknown; delete?: number }[]>(vm(vmid, '/pending'));
   return rows.filter((row) => row.pending !== undefined || row.delete !== undefined).map(({ key }) => key);

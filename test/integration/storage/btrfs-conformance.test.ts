@@ -1,4 +1,4 @@
-/** The conformance suite of storage drivers on `btrfs`, on a real file system in a file. */
+/** Runs the storage driver conformance suite against the `btrfs` driver on a loop-mounted file system. */
 import { mkdir, mkdtemp, open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,11 +33,14 @@ afterAll(async () => {
 
 async function subject(properties: Record<string, string> = {}): Promise<ConformanceSubject> {
   const path = join(mounted, String(++subjects));
-  // A subvolume of its own, which goes with all that is in it.
+  // Each subject gets its own subvolume, so cleanup can delete all its contents at once.
   await createSubvolume(path);
   const config = { storage: 'pool', type: 'btrfs', properties: { path, ...properties } };
   const driver = createBtrfsDriver(config);
-  /** Where bytes of the image stand: in a file of the tree, for containers. */
+  /**
+   * Returns the format and path of the file that holds the volume's data. For a container subvolume, this is
+   * a file inside the subvolume.
+   */
   const file = async (name: string) => {
     const info = await driver.info(name);
     const format = info.format === 'luks' ? 'raw' : info.format;

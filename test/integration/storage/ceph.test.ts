@@ -1,4 +1,7 @@
-/** Storage type `rbd` on a real Ceph cluster, through librbd. The whole conformance suite runs in test/lab. */
+/**
+ * Tests the `rbd` storage type against a real Ceph cluster through librbd. The full conformance suite runs in
+ * test/lab.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -50,7 +53,7 @@ it('shuts out a program that still has a disk open, and lets the next one write 
   const { conf, user, pool } = driver.blockSource(disk);
   const uri = `rbd:${pool}/${disk}:conf=${conf}:id=${user}`;
   const write = (pattern: number) => ['-f', 'raw', '-c', `write -P ${pattern} 0 4k`];
-  // As the QEMU of a node that is cut off: it has the image's lock, and goes on by itself later.
+  // Simulates QEMU on a partitioned node. It holds the image lock and tries to write again later.
   const old = spawn('stdbuf', ['-oL', 'qemu-io', ...write(1), '-c', 'sleep 6000', ...write(3).slice(2), uri]);
   let words = '';
   for (const output of [old.stdout, old.stderr]) output.on('data', (data) => (words += String(data)));
@@ -58,7 +61,7 @@ it('shuts out a program that still has a disk open, and lets the next one write 
   await driver.seize?.(disk);
   const begun = performance.now();
   await run('qemu-io', [...write(2), uri]);
-  // A lock that is left to itself is broken after half a minute.
+  // Without fencing, the stale lock would be broken only after 30 s.
   expect(performance.now() - begun).toBeLessThan(5000);
   await once(old, 'exit');
   expect(words).toContain('write failed');
@@ -99,7 +102,7 @@ it('keeps encrypted disks encrypted in snapshots and clones, each with the key o
     await storage.allocate('ceph', { vmid: 100, format: 'luks', size: mib }),
   );
   await expect(io({ ...image, ...(key ? { key } : {}) }, 'read 0 512')).rejects.toThrow(/Invalid password/);
-  // What the pool holds is not what the guest wrote.
+  // The raw data in the pool must not contain the plaintext that the guest wrote.
   const bytes = await io({ source: image.source, format: 'raw' }, `read -v ${5 * mib} 512`);
   expect(bytes).not.toContain('41 41 41 41');
 }, 60_000);

@@ -1,4 +1,4 @@
-/** The conformance suite of storage drivers on `dir`, with the real qemu-img. */
+/** Runs the storage driver conformance suite against the `dir` driver, using the real qemu-img. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

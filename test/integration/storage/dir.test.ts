@@ -1,4 +1,7 @@
-/** The `dir` driver against what only a real machine has: other file systems, full disks, other users, other processes. */
+/**
+ * Tests the `dir` driver in situations that need a real host: separate file systems, full disks, other users
+ * and concurrent processes.
+ */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,11 +13,11 @@ import type { StorageDriver } from '../../../packages/server/src/storage/driver.
 import { createDirDriver } from '../../../packages/server/src/storage/drivers/dir/dir.ts';
 
 const MiB = 1024 * 1024;
-/** Debian's user without files of its own: stands for the user of guests. */
+/** UID and GID of Debian's `nobody`, which owns no files. It plays the user that guests run as. */
 const nobody = 65534;
 
 let folder: string;
-/** A file system of 20 MiB. */
+/** Mount point of a 20 MiB tmpfs. */
 let mounted: string;
 let refusal: string | undefined;
 
@@ -150,7 +153,7 @@ test('many processes never get the same name, and one killed midway leaves no vo
 
   const child = spawn(process.execPath, [script, path, 'raw', '1', String(512 * MiB)], { detached: true });
   await expect.poll(() => leftovers(path), { timeout: 20_000 }).toHaveLength(1);
-  // The group: qemu-img is still writing.
+  // Kill the whole process group, because qemu-img is still writing.
   process.kill(-(child.pid as number), 'SIGKILL');
   expect(await driver.list()).toHaveLength(40);
 });

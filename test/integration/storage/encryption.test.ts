@@ -1,4 +1,7 @@
-/** Encrypted disks: what stands on the storage, who can open it, and what a running guest shows of its key. */
+/**
+ * Tests encrypted disks: the data on the storage, which keys can open it, and that a running guest does not
+ * expose its key.
+ */
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -51,7 +54,7 @@ it('keeps a disk unreadable on its storage, and gives it with its data to anothe
 
   const renamed = await storage.rename(volid, 200);
   expect(await io(renamed, 'read -P 0x41 1M 64k')).not.toMatch(/fail/i);
-  // The former owner's key opens it no more.
+  // The previous owner's key must no longer open the disk.
   const former = (
     await storage.imageSource(await storage.allocate('local', { vmid: 100, format: 'luks', size: mib }))
   ).key;
@@ -67,7 +70,7 @@ it('keeps a disk unreadable on its storage, and gives it with its data to anothe
 }, 60_000);
 
 it('sends a disk decrypted unless its snapshots come along, which open for the same guest alone', async () => {
-  // A backend with streams of its own, as ZFS is.
+  // Fakes a backend that has its own stream format, as ZFS does.
   const dir = storageTypes.dir as StorageType;
   const create: DriverFactory = (config, host) => {
     const driver = dir.create(config, host);
@@ -113,7 +116,7 @@ let node: TestNode | undefined;
 let admin: ApiSession;
 afterAll(() => node?.stop());
 
-/** Reads and writes a disk of a running guest as the guest does. */
+/** Runs a qemu-io read or write on a disk of a running guest, which sees the same data as the guest. */
 async function inGuest(vmid: number, disk: string, command: string): Promise<void> {
   const socket = node?.guestSocket(vmid, 'qmp') ?? '';
   const said = await qmp(socket, 'human-monitor-command', {
@@ -137,7 +140,7 @@ it('follows a guest through clone, move, backup and restore, and its key is seen
   });
   await admin.run('POST', qemu(500, '/status/start'));
   await inGuest(500, 'scsi0', 'write -P 0x41 1M 64k');
-  // One that comes later, and one that becomes encrypted while the guest runs.
+  // Hotplug an encrypted disk, then encrypt a plain disk while the guest is running.
   await admin.run('POST', qemu(500, '/config'), { scsi2: disk });
   await inGuest(500, 'scsi2', 'write -P 0x42 1M 64k');
   await inGuest(500, 'scsi1', 'write -P 0x43 1M 64k');

@@ -1,4 +1,7 @@
-/** A driver from an npm package, as docs/adding-a-storage-driver.md has it: loaded by its name, and held to the same rules. */
+/**
+ * Tests a storage driver from an npm package, as described in docs/adding-a-storage-driver.md. The driver is
+ * loaded by package name and must pass the same conformance suite as the built-in drivers.
+ */
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +20,7 @@ const problems: unknown[] = [];
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-drivers-'));
   await writeFile(join(folder, 'package.json'), '{}');
-  // As `npm install --prefix` would leave it.
+  // Create the same layout as `npm install --prefix`.
   const name = 'ryokan-storage-folder';
   await cp(join(projectRoot, 'test/fixtures/storage-driver-folder'), join(folder, 'node_modules', name), {
     recursive: true,
@@ -49,7 +52,7 @@ it('serves guests of a node after the steps of the documentation', async () => {
     await node.down();
     await node.up();
     await node.cli('pvesm', 'add', 'folder', 'disks', '--path', join(folder, 'of a node'));
-    // A task: the worker knows the driver, too.
+    // `qm create` runs as a task, so this checks that workers load the driver too.
     await node.cli('qm', 'create', '100', '--scsi0', 'disks:1');
     expect((await node.cli('pvesm', 'list', 'disks')).stdout).toContain('disks:vm-100-disk-0');
     await node.cli('qm', 'destroy', '100');

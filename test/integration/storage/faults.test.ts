@@ -1,4 +1,7 @@
-/** What goes wrong below the disks of guests: no space, storages that vanish, images that cannot be opened. */
+/**
+ * Tests storage failures under guest disks: a full storage, a storage that disappears, and images that cannot
+ * be opened.
+ */
 import { spawn } from 'node:child_process';
 import { chmod, chown, copyFile, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +16,7 @@ import { GuestShell } from '../../support/vm/guest-shell.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** Where the small storages are mounted, each with how it is undone. */
+/** Directory that contains the mount points of the small test storages. */
 let mounts: string;
 const mounted: string[] = [];
 
@@ -55,7 +58,7 @@ const act = (vmid: number, action: string, params = {}) =>
 const create = (vmid: number, params = {}) =>
   admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, ...params });
 
-/** Waits until the guest is in a state and its warning matches; gives the warning. */
+/** Waits until the guest has the given QMP status and a matching warning. Returns the warning. */
 async function shows(vmid: number, qmpstatus: string, warning?: RegExp): Promise<string> {
   let now: Status | undefined;
   await waitFor(
@@ -102,7 +105,7 @@ describe('a storage runs full under a running guest', () => {
       type: 'vm',
     });
     expect(rows.find(({ vmid }) => vmid === 400)).toMatchObject({ status: 'paused', warning });
-    // A daemon that was not there when it happened knows it too; a resume without room ends where it began.
+    // A restarted daemon must report the error too. Resuming without free space pauses the guest again.
     process.kill(await node.daemonPid(), 'SIGKILL');
     await node.up();
     await shows(400, 'io-error', /^disk scsi0 .*no space left/);
@@ -131,7 +134,7 @@ describe('a storage vanishes under a running guest', () => {
       scsi0: 'lost:0.03125,format=qcow2,cache=writethrough,werror=stop,rerror=stop',
       virtio0: 'lost:0.03125,format=qcow2,cache=writethrough',
     });
-    // EXT4_IOC_SHUTDOWN: the file system fails at every call, as one on a disk that was pulled out.
+    // EXT4_IOC_SHUTDOWN makes every operation on the file system fail, as if its disk had been unplugged.
     const shutdown =
       'open(F, "<", $ARGV[0]) or die; my $flags = pack("L", 2); ioctl(F, 0x8004587d, $flags) or die $!';
     await run('perl', ['-e', shutdown, path]);
@@ -159,7 +162,7 @@ describe('an image that cannot be opened: the start says why, and leaves nothing
     image = join(node.dataDir, 'storage/images/420/vm-420-disk-0.qcow2');
   });
 
-  /** How a start fails. */
+  /** Starts the VM, asserts that no QEMU process is left, and returns the error of the task. */
   async function refusal(): Promise<string> {
     const end = await admin.taskEnd(await admin.call('POST', qemu(420, '/status/start')));
     expect(await node.guestPid(420)).toBeUndefined();
@@ -199,7 +202,7 @@ describe('an image that cannot be opened: the start says why, and leaves nothing
     await file.write(Buffer.from('nonsense'), 0, 8, 0);
     await file.close();
     expect(await refusal()).toMatch(/scsi0: .*(?:is not a qcow2 image|damaged)/);
-    // A broken table of clusters: the header is fine.
+    // Keep the header readable, but point it at an invalid L1 table.
     const table = Buffer.from(whole);
     table.writeBigUInt64BE(0x7fff_ffff_ffff_0000n, 40);
     await writeFile(image, table);

@@ -1,4 +1,7 @@
-/** Disks of an iSCSI target that QEMU reaches by itself, against a real target in user space. */
+/**
+ * Tests `iscsidirect` disks, which QEMU accesses with its own iSCSI initiator, against a real userspace
+ * target.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,7 +18,7 @@ import { waitFor } from '../../support/node/wait.ts';
 import { storageSubject } from '../../support/storage/storage-subject.ts';
 
 const target = 'iqn.2003-01.org.example:disks';
-/** Where tgtadm finds the server. */
+/** Control port through which tgtadm reaches tgtd. */
 const control = '47';
 let folder: string;
 let server: ChildProcess;
@@ -44,7 +47,7 @@ beforeAll(async () => {
   await tgtadm('target', 'bind', '--tid', '1', '--initiator-address', 'ALL');
 });
 afterAll(async () => {
-  // Asked to end, it waits for its targets to go.
+  // Use SIGKILL, because on a graceful shutdown tgtd waits until its targets are removed.
   server.kill('SIGKILL');
   await rm(folder, { recursive: true });
 });

@@ -1,4 +1,7 @@
-/** Storage types `lvmthin` and `lvm` on a kernel with a device mapper. The whole conformance suite runs in test/lab. */
+/**
+ * Tests the `lvmthin` and `lvm` storage types on a kernel with device mapper support. The full conformance
+ * suite runs in test/lab.
+ */
 import { expect, it } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { runTestsOnOwnFiles } from '../../support/lab/user-mode-lab.ts';

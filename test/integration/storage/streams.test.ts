@@ -1,4 +1,4 @@
-/** Volumes exported, imported and copied by the streams that all storages share. */
+/** Tests volume export, import and copy using the stream formats that are common to all storages. */
 import { createReadStream } from 'node:fs';
 import { mkdir, mkdtemp, open, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

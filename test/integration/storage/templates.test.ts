@@ -1,4 +1,7 @@
-/** The catalogue of templates from a web server of this test, with its own signing key; and images from a registry. */
+/**
+ * Tests the template catalog against a local web server with its own signing key, and pulling images from an
+ * OCI registry.
+ */
 import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
@@ -162,7 +165,7 @@ describe('the catalogue', () => {
       expect.arrayContaining([expect.stringMatching(/^debian-12-.*zst$/), 'nginx_stable.tar']),
     );
     expect((await bed.task('PUT', '/nodes/pve1/aplinfo')).status).toBe('OK');
-    // One that is there already is all that was asked for.
+    // The download succeeds immediately if the template already exists.
     await mkdir(join(bed.root, 'storage/template/cache'), { recursive: true });
     await writeFile(join(bed.root, 'storage/template/cache/nginx_stable.tar'), 'x');
     expect((await fetchOne('nginx_stable.tar')).status).toBe('OK');

@@ -1,4 +1,7 @@
-/** The accelerator self-test with real QEMU: under TCG it must pass everywhere, under KVM it must end in time. */
+/**
+ * Runs the accelerator self-test with real QEMU. It must always pass under TCG, and it must finish in time
+ * under KVM.
+ */
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,11 +9,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { defaultKvmCpu } from '../../../packages/server/src/guests/qemu/command-line/devices/cpu.ts';
 import { loadAccelerator, testAccelerator } from '../../../packages/server/src/host/hardware/accelerator.ts';
 
-/** Also the place of all temporary files, so that only those of this test are counted. */
+/** Also used as TMPDIR, so that only the temporary files of this test are counted. */
 let folder: string;
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'accelerator-it-'));
-  // The guests' user must get through to the image.
+  // The user that runs guests must be able to reach the image.
   chmodSync(folder, 0o755);
   process.env.TMPDIR = folder;
 });
@@ -84,7 +87,7 @@ describe.skipIf(!kvm)('under KVM', () => {
   );
 });
 
-/** Running QEMU processes with an image of this test; ended but unreaped ones do not count. */
+/** Returns the PIDs of running QEMU processes that use an image of this test. Zombies are not included. */
 function testGuests(): string[] {
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))

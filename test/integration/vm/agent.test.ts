@@ -1,6 +1,6 @@
 /**
- * The guest agent through the API. QEMU is real; on its channel speaks a real qemu-ga, or one that hangs: the guest
- * itself has none, so the channel's socket is that of a program beside it.
+ * Tests the guest agent API with real QEMU and a real qemu-ga, including an agent that hangs. The guest has
+ * no agent, so the test runs qemu-ga on the host and puts its socket in place of the agent channel.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -19,7 +19,7 @@ let agent: ChildProcess | undefined;
 beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
-  // A serial port of ISA type counts as open from the start, whoever listens.
+  // An ISA serial port is reported as open from the start, whether or not an agent is listening.
   await admin.run('POST', `${node.path}/qemu`, { vmid: 400, memory: 64, agent: 'enabled=1,type=isa' });
   await admin.run('POST', `${node.path}/qemu`, { vmid: 401, memory: 64, agent: 1 });
   await admin.run('POST', `${node.path}/qemu`, { vmid: 402, memory: 64 });
@@ -34,7 +34,7 @@ const path = (vmid: number, command = '') => `${node.path}/qemu/${vmid}/agent${c
 const guestFile = () => join(node.dataDir, 'run/qemu/guest-file');
 const result = async <T>(call: Promise<{ result: T }>) => (await call).result;
 
-/** Puts a real agent in the place of the channel of VM 400. */
+/** Starts a real qemu-ga that listens on the agent socket path of VM 400. */
 async function startAgent(): Promise<void> {
   const socket = node.guestSocket(400, 'qga');
   await rm(socket, { force: true });

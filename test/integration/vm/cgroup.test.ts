@@ -1,4 +1,4 @@
-/** CPU settings on this machine's real control groups. */
+/** Tests CPU settings against the real cgroups of this machine. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readFileSync, rmdirSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -15,7 +15,7 @@ const parent = `ryokan-test-${process.pid}`;
 const cgroup = guestCgroup(100, parent);
 let busy: ChildProcess | undefined;
 
-/** A process that takes all of one CPU. */
+/** Starts a process that keeps one CPU busy, and returns its PID. */
 function burn(): number {
   busy = spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' });
   return busy.pid ?? 0;
@@ -27,7 +27,7 @@ afterEach(() => {
 });
 
 afterAll(() => {
-  // The node's own groups stay for its next guest; those of this test are nobody's.
+  // A node keeps its parent cgroups for the next guest, but the parent cgroups of this test must be removed.
   for (const folder of cgroup.folders) rmdirSync(join(folder, '..'));
 });
 
@@ -44,7 +44,7 @@ test('cpulimit holds a busy process down', async (context) => {
   const [begin, usedBefore, statsBefore] = [performance.now(), used(), cgroup.stats()];
   await sleep(2000);
   const seconds = (performance.now() - begin) / 1000;
-  // One fifth of a CPU and one period of slack.
+  // Allow one fifth of a CPU, plus one scheduling period of slack.
   expect((used() - usedBefore) / seconds).toBeLessThan(0.26);
   expect(used() - usedBefore).toBeGreaterThan(0.05);
   const { cpuMicroseconds = 0, throttledMicroseconds = 0 } = cgroup.stats();

@@ -1,4 +1,4 @@
-/** Clones and templates by the API, read back from the images. */
+/** Tests clones and templates through the API, and verifies the data in the resulting disk images. */
 import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,11 +10,11 @@ import { qmp } from '../../support/vm/qmp.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** Folder of a second storage. */
+/** Directory of a second storage. */
 let second: string;
 beforeAll(async () => {
   second = await mkdtemp(join(tmpdir(), 'ryokan-second-'));
-  // The guests' user has to pass.
+  // The user that runs guests must be able to traverse the directory.
   await chmod(second, 0o755);
   node = await startNode();
   admin = await node.admin();
@@ -132,7 +132,7 @@ test('limits of a disk hold for its guest, not for its move, and go along', asyn
     format: 'raw',
     delete: 1,
   });
-  // With its limit it would take 48 s.
+  // At the disk's write limit, the move would take 48 s.
   expect(performance.now() - begun).toBeLessThan(30_000);
   expect(await limited()).toEqual([1]);
   await admin.run('POST', qemu(303, '/config'), {
@@ -208,7 +208,8 @@ test('a clone of a snapshot has its disks, on another storage and in another for
 
 test('firmware variables of a running guest are copied, moved when it is stopped; the state of a TPM too', async () => {
   await admin.run('DELETE', qemu(330, '/snapshot/then'));
-  // Halted before its first instruction, so that both copies are of the same moment.
+  // Freeze the CPU before its first instruction, so that the EFI variables cannot change between the two
+  // copies.
   await admin.call('PUT', qemu(330, '/config'), { freeze: 1 });
   await admin.run('POST', qemu(330, '/status/start'));
   await admin.run('POST', qemu(330, '/clone'), { newid: 332 });

@@ -1,4 +1,7 @@
-/** Cloud-init drives through the API: the volume, the image in it, a running guest's new disc, snippets. */
+/**
+ * Tests cloud-init drives through the API: the volume, its image, regenerating the image of a running guest,
+ * and snippets.
+ */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -19,7 +22,7 @@ const qemu = (vmid: number, path = '') => `${node.path}/qemu/${vmid}${path}`;
 const imageFolder = () => join(node.dataDir, 'storage/images/300');
 const act = (vmid: number, action: string) => admin.run('POST', qemu(vmid, `/status/${action}`));
 
-/** A file of the cloud-init image, as a guest would read it. */
+/** Returns the content of a file in the cloud-init image, as the guest would read it. */
 async function fileInImage(name: string): Promise<string> {
   const raw = join(node.dataDir, 'image.raw');
   const target = join(node.dataDir, 'image.file');
@@ -54,7 +57,7 @@ describe('a guest with a cloud-init drive', () => {
     expect(await fileInImage('/meta-data')).toBe(
       await admin.get(qemu(300, '/cloudinit/dump'), { type: 'meta' }),
     );
-    // Nothing with passwords stays behind.
+    // No staging files may remain, because they contain passwords.
     const left = await readdir(join(node.dataDir, 'run'));
     expect(left.filter((name) => name.startsWith('.staging-'))).toEqual([]);
   });

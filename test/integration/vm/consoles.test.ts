@@ -1,4 +1,4 @@
-/** Consoles as clients open them, and live events. */
+/** Tests consoles the way clients open them, and the live event stream. */
 import { request as httpsRequest } from 'node:https';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import WebSocket from 'ws';
@@ -20,7 +20,7 @@ interface Opened {
 beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
-  // Without a screen the firmware talks to the serial port: something to read in a moment.
+  // Without a display, the firmware writes to the serial port, so there is output to read almost immediately.
   await admin.run('POST', `${node.path}/qemu`, {
     vmid: 100,
     memory: 64,
@@ -35,7 +35,9 @@ afterAll(() => node?.stop());
 const socketUrl = (path: string, opened: Opened) =>
   `wss://127.0.0.1:${node.port}/api2/json${path}/vncwebsocket?port=${opened.port}&vncticket=${encodeURIComponent(opened.ticket)}`;
 
-/** Opens a WebSocket and collects what comes. Rejects with the HTTP status when it is refused. */
+/**
+ * Opens a WebSocket and collects the received data. Rejects with the HTTP status if the upgrade is refused.
+ */
 function open(url: string, session = admin): Promise<{ socket: WebSocket; text: () => string }> {
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(url, 'binary', {
@@ -74,7 +76,7 @@ describe('screen', () => {
     expect(socket.protocol).toBe('binary');
     await shows(text, /^RFB 003\.008\n/);
     socket.send('RFB 003.008\n');
-    // One security type on offer: 2, VNC authentication.
+    // The server offers exactly one security type: 2 (VNC authentication).
     await waitFor(
       async () =>
         text().startsWith('RFB 003.008\n') && text().slice(12, 14) === String.fromCharCode(1, 2)

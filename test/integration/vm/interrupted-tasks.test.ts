@@ -1,4 +1,4 @@
-/** What is broken off in the middle, or hangs, leaves nothing behind and keeps nobody out. */
+/** Tests that interrupted or hung operations leave nothing behind and do not block other operations. */
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -36,7 +36,7 @@ const status = (vmid: number) =>
 const volumesOf = (vmid: number) =>
   readdir(join(node.dataDir, 'storage/images', String(vmid))).catch(() => [] as string[]);
 
-/** QEMU processes of one guest of this node, with or without a pid file. */
+/** Returns the PIDs of a guest's QEMU processes on this node, even if there is no pid file. */
 const processesOf = (vmid: number): number[] =>
   readdirSync('/proc')
     .map(Number)
@@ -136,7 +136,7 @@ describe('a guest that hangs while the daemon starts', () => {
       await node.up();
       admin = await node.admin();
       expect((await admin.get<unknown[]>(`${node.path}/qemu`)).length).toBeGreaterThan(0);
-      // Longer than one attempt to connect.
+      // Wait longer than one connection attempt.
       await sleep(17_000);
     } finally {
       signal(pid, 'SIGCONT');

@@ -1,4 +1,4 @@
-/** Guests that must not come into being, and damage that must stay where it is. */
+/** Tests that invalid guest requests are rejected, and that a corrupt config affects only its own guest. */
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -82,7 +82,7 @@ describe('create', () => {
     const mebibytes = Math.ceil(totalmem() / 1024 ** 2) * 2;
     const answer = await admin.answer('POST', qemu, { vmid: 101, memory: mebibytes });
     if (answer.status === 200) {
-      // Such a guest may be defined (it may be meant for another node), but it cannot start here.
+      // Creating such a guest is allowed because it may be meant for another node, but it cannot start here.
       const created = await admin.taskEnd(jsonOf<string>(answer).data);
       if (created.exitstatus === 'OK') {
         expect(await failureText(admin, 'POST', `${qemu}/101/status/start`)).toMatch(/memory/i);
@@ -190,7 +190,7 @@ describe('a change', () => {
 describe('a corrupt configuration document', () => {
   const damage = ['%%% not a configuration\n\u0001\u0002', 'cores: 2\ncores: 4\n', 'memory 512\n', '[[[\n'];
 
-  /** Writes past the node, as an editor or a failing program would. */
+  /** Writes directly to the config database, bypassing the node, as an editor or a faulty program might. */
   async function writeDocument(path: string, text: string | null): Promise<void> {
     const store = openSqliteStore(join(node.dataDir, 'config.db'));
     try {

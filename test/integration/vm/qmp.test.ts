@@ -1,4 +1,4 @@
-/** The QMP client against a real QEMU, and the agent client against a real guest agent. */
+/** Tests the QMP client against a real QEMU process and the agent client against a real guest agent. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { chownSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -182,7 +182,7 @@ describe('events', () => {
 const agentProgram = ['/usr/sbin/qemu-ga', '/usr/bin/qemu-ga'].find(existsSync);
 const root = process.getuid?.() === 0;
 
-/** A real agent on a socket, as a user who cannot do this machine any harm. */
+/** Runs a real agent on a Unix socket, as an unprivileged user so that it cannot harm the test host. */
 describe.skipIf(!agentProgram || !root)(
   'sessions with a guest agent (needs qemu-guest-agent and root)',
   () => {
@@ -216,7 +216,7 @@ describe.skipIf(!agentProgram || !root)(
         name: 'AgentError',
         message: expect.stringContaining('/no/such/file'),
       });
-      // Answers only when it fails, and it is blocked here.
+      // `guest-shutdown` sends a response only on failure. It fails here because the command is blocked.
       await expect(ask('guest-shutdown', { mode: 'halt' })).rejects.toMatchObject({
         message: expect.stringContaining('guest-shutdown'),
       });

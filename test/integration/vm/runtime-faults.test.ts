@@ -1,4 +1,6 @@
-/** What goes wrong under running guests: killed and hanging QEMUs, configurations edited into nonsense. */
+/**
+ * Tests failures of running guests: killed and hung QEMU processes, and configs corrupted by manual edits.
+ */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -34,7 +36,7 @@ const act = (vmid: number, action: string, params = {}) =>
 const create = (vmid: number, params = {}) =>
   admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, ...params });
 
-/** Waits until the guest's status fits. */
+/** Waits until the guest's status satisfies the predicate, and returns that status. */
 async function shows(vmid: number, what: string, fits: (now: Status) => boolean): Promise<Status> {
   let now: Status | undefined;
   return waitFor(
@@ -97,11 +99,11 @@ describe('QEMU hangs', () => {
     expect(refused.reason).toMatch(/VM 110 is running, but QEMU does not respond: its process/);
     expect(performance.now() - begun).toBeLessThan(2_000);
     await act(111, 'suspend');
-    // It comes back as if nothing had been.
+    // The warning disappears when QEMU continues.
     signal(pid, 'SIGCONT');
     await shows(110, 'that it answers', ({ warning }) => warning === undefined);
     signal(pid, 'SIGSTOP');
-    // Also for a daemon that has never heard of it.
+    // A newly started daemon must detect the hang too.
     process.kill(await node.daemonPid(), 'SIGKILL');
     await node.up();
     expect(await shows(110, 'that it hangs', ({ warning }) => warning !== undefined)).toMatchObject({
@@ -196,7 +198,7 @@ describe('a configuration edited into nonsense', () => {
     expect(await start()).toBe('OK');
     await act(121, 'stop');
     await editDocument(121, wrong);
-    // A volume on a storage that is no more counts as gone.
+    // A volume on a storage that no longer exists is treated as already deleted.
     const removal = await admin.taskEnd(await admin.call('DELETE', qemu(121)));
     expect(removal.exitstatus).toBe('WARNINGS: 1');
     expect((await admin.answer('GET', qemu(121, '/config'))).status).toBe(500);
@@ -205,7 +207,7 @@ describe('a configuration edited into nonsense', () => {
 });
 
 describe('starts that do not go smoothly', () => {
-  /** The end of a start that was accepted, or why it was not. */
+  /** Starts the VM. Returns the exit status of the task, or the reason if the request is rejected. */
   async function start(vmid: number, params = {}, session = admin): Promise<string> {
     const answer = await session.answer('POST', qemu(vmid, '/status/start'), params);
     if (answer.status !== 200) return answer.reason;
@@ -216,7 +218,7 @@ describe('starts that do not go smoothly', () => {
     await create(130);
     await node.cli('qm', 'set', '130', '--args', '-device no-such-device');
     expect(await start(130)).toMatch(/^start failed: QEMU exited immediately: .*no-such-device/);
-    // It waits for a client of this socket before it goes on.
+    // This option makes QEMU block until a client connects to the socket.
     const waits = `-chardev socket,id=x,path=${node.guestSocket(130, 'x')},server=on,wait=on`;
     await node.cli('qm', 'set', '130', '--args', waits);
     expect(await start(130, { timeout: 2 })).toMatch(/^start failed: QEMU did not respond within 2 s/);
@@ -248,7 +250,7 @@ describe('starts that do not go smoothly', () => {
   test('the lock of a task whose worker was killed is free at once', async () => {
     const upid = await admin.call<string>('POST', qemu(110, '/status/start'));
     await admin.taskEnd(upid);
-    // Without an operating system it waits for its time to run out, and holds the lock.
+    // The guest has no operating system, so the shutdown task holds the lock until it times out.
     const waiting = await admin.call<string>('POST', qemu(110, '/status/shutdown'), { timeout: 100 });
     process.kill(Number.parseInt(waiting.split(':')[2] ?? '', 16), 'SIGKILL');
     expect((await admin.taskEnd(waiting)).exitstatus).toBe('the worker process ended unexpectedly');

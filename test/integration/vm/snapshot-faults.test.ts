@@ -1,7 +1,9 @@
 /**
- * Snapshots, rollbacks and saved memory that are broken off: the guest runs on or is as before, configuration, images
- * and QEMU agree, nothing is left behind. Here at the steps that matter most; test/lab/snapshot-faults.test.ts goes over
- * all of them.
+ * Injects faults into snapshots, rollbacks and suspend to disk. After each fault, the guest must keep running
+ * or return to its previous state. The config, the images and QEMU must agree, and nothing may be left
+ * behind.
+ *
+ * This file covers the most important steps. test/lab/snapshot-faults.test.ts covers all of them.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FaultAction, type Faults, prepareFaults } from '../../support/node/faults.ts';

@@ -1,4 +1,7 @@
-/** The memory of a running guest in a snapshot and on disk (suspend). A tiny Linux remembers what its shell was told. */
+/**
+ * Tests saving the memory of a running guest in a snapshot and with suspend to disk. The guest is a minimal
+ * Linux, and a shell variable shows whether its memory was restored.
+ */
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -48,7 +51,10 @@ const qmpStatus = async () => (await admin.get<{ qmpstatus: string }>(qemu('/sta
 const images = () => readdir(join(node.dataDir, 'storage/images', String(vmid)));
 const states = async () => (await images()).filter((name) => name.includes('-state-'));
 
-/** The shell's variable, what the disks hold, and which boot this is: all that a snapshot with memory brings back. */
+/**
+ * Stores `word` in a shell variable and on both disks. A snapshot with memory must restore all three, as well
+ * as the boot ID.
+ */
 const remember = (word: string) =>
   shell(`W=${word}; for d in /dev/sda /dev/vda; do echo ${word} | dd of=$d conv=fsync 2>/dev/null; done`);
 const recall = () => shell('echo $W; for d in /dev/sda /dev/vda; do head -n 1 $d; done');
@@ -81,7 +87,7 @@ describe('a snapshot with memory', () => {
     expect(await qmpStatus()).toBe('running');
     expect(await recall()).toBe('before\nbefore\nbefore');
     expect(await bootId()).toBe(boot);
-    // Once more: the state is read, not used up.
+    // Roll back a second time to check that a rollback does not consume the saved state.
     await remember('again');
     await admin.run('POST', qemu('/snapshot/warm/rollback'), { start: 1 });
     expect(await recall()).toBe('before\nbefore\nbefore');
@@ -108,7 +114,8 @@ describe('a snapshot with memory', () => {
 });
 
 test('a guest that works on all its CPUs while its memory is saved comes back sound', async () => {
-  // What QEMU misses of the memory of an emulated guest that runs meanwhile, its kernel falls over within seconds.
+  // If QEMU misses memory writes of an emulated guest that runs during the save, the guest kernel crashes
+  // within seconds of the rollback.
   const complaints = () => shell('dmesg | grep -cE "corruption|Oops|BUG:"');
   const before = await complaints();
   await shell('while [ ! -e /tmp/enough ]; do ls -R /sys; cat /proc/self/maps; done >/dev/null 2>&1 & true');

@@ -1,6 +1,7 @@
 /**
- * Snapshots of real guests through the API: disks are written by QEMU while they run, and read back. Once with snapshots
- * inside the images, once with snapshots as files of a chain.
+ * Tests snapshots of real guests through the API. QEMU writes to the disks of the running guest, and the
+ * tests read the data back. The suite runs once with internal qcow2 snapshots and once with snapshots as a
+ * volume chain.
  */
 import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join, parse } from 'node:path';
@@ -11,7 +12,7 @@ import { startNode, type TestNode } from '../../support/node/node.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** Folder of the storage with chains. */
+/** Directory of the storage that keeps snapshots as volume chains. */
 let chain: string;
 
 beforeAll(async () => {
@@ -46,7 +47,10 @@ interface Row {
 const rows = async (vmid: number) =>
   Object.fromEntries((await admin.get<Row[]>(qemu(vmid, '/snapshot'))).map((row) => [row.name, row.parent]));
 
-/** One way of keeping snapshots: where the images are, and which snapshots one has by the tools' own account. */
+/**
+ * A snapshot mechanism under test. Provides the image directory and lists the snapshots of an image without
+ * going through the API.
+ */
 interface Kind {
   readonly storage: string;
   readonly vmid: number;
@@ -81,7 +85,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
   const all = [0, 1, 2];
   const disk = `${storage}:1,format=qcow2`;
 
-  /** Writes a byte into each disk, by QEMU itself where the guest runs. */
+  /** Writes a byte pattern to each disk, through the QEMU monitor if the guest is running. */
   async function write(byte: number, running: boolean, offset = 0): Promise<void> {
     for (const number of all) {
       const command = `write -q -P ${byte + number} ${offset} 4k`;
@@ -152,7 +156,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
       await snapshot(vmid, name);
     }
     await write(90, true);
-    // The middle, the topmost, the middle of what is left, the lowest.
+    // Remove a middle snapshot, the topmost, the middle of the remaining ones, and then the lowest.
     for (const name of ['bb', 'dd', 'aa', 'right']) {
       await remove(vmid, name);
       await write(91, true, 8 * 65536);
@@ -189,7 +193,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
       try {
         process.kill(Number.parseInt(upid.split(':')[2] ?? '', 16), 'SIGKILL');
       } catch {
-        // It was through already.
+        // The worker has already exited.
       }
       await admin.taskEnd(upid, 30);
       const there = name in (await rows(vmid));

@@ -1,4 +1,7 @@
-/** SPICE as viewers use it: the values of the API, the proxy, TLS, link and password; and who is kept out. */
+/**
+ * Tests SPICE as a viewer uses it: the connection parameters from the API, the proxy, TLS, the link handshake
+ * and the password. Also covers denied access.
+ */
 import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
@@ -36,7 +39,7 @@ test('a viewer gets through proxy and TLS to the guest, with the password that i
     proxy: `http://127.0.0.1:${node.port}`,
   });
   expect(await linkSpice(fields)).toEqual({ error: 0, result: 0, subject: fields['host-subject'] });
-  // One connection for each of screen, keys, sound …
+  // A viewer opens one connection per channel (display, input, audio and so on).
   expect(await Promise.all([linkSpice(fields), linkSpice(fields)])).toMatchObject([
     { result: 0 },
     { result: 0 },

@@ -1,4 +1,7 @@
-/** What a waiting worker does to be quick: it must work on a real node, and leave nothing behind. */
+/**
+ * Tests the warm-up that an idle worker runs to speed up its task. The warm-up must work on a real node and
+ * leave nothing behind.
+ */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,26 +1,33 @@
-/** Backends of storages in the lab guest: volume groups and pools on its empty disks, and servers on its own address. */
+/**
+ * Sets up storage backends in the lab guest: volume groups and pools on its empty disks, and servers on its
+ * own address.
+ */
 import { existsSync } from 'node:fs';
 import { mkdir, rm, truncate, writeFile } from 'node:fs/promises';
 import { readMounts } from '../../../packages/server/src/host/mount-table.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
-/** Each backend has a disk of its own, so that several can be tested at the same time. */
+/** Each backend has its own disk, so that several backends can be tested concurrently. */
 const [data = '', thick = '', files = '', tank = ''] = (
   process.env.LAB_DISKS ?? '/dev/vda /dev/vdb /dev/vdc /dev/vdd'
 ).split(' ');
 const disks = { data, thick, files, tank };
 
-/** Lets LVM make the files of its devices itself: for each of them udev starts more programs than LVM does. */
+/**
+ * Stops udev so that LVM creates its device nodes itself. For each device, udev would spawn more processes
+ * than LVM does.
+ */
 export async function endUdev(): Promise<void> {
   if (!existsSync('/run/udev/control')) return;
   await run('udevadm', ['control', '--exit']);
   await rm('/run/udev', { recursive: true, force: true });
 }
 
-/** The volume group `data` has the thin pool `pool`, `thick` has none. */
+/** Creates a volume group. `data` contains the thin pool `pool`, and `thick` has no thin pool. */
 export async function makeVolumeGroup(name: 'data' | 'thick'): Promise<void> {
-  // Each command takes a second where everything is emulated; without these helpers and so much memory half of that.
+  // Under emulation, each LVM command takes a second. Disabling these helpers and reserving less memory
+  // halves that time.
   const udev = existsSync('/run/udev') ? '' : 'udev_sync = 0\nudev_rules = 0\n';
   const settings = `activation { monitoring = 0\nreserved_memory = 256\n${udev}}\nbackup { backup = 0\narchive = 0 }\n`;
   await writeFile('/etc/lvm/lvmlocal.conf', `${settings}global { thin_check_executable = "" }\n`);
@@ -31,7 +38,7 @@ export async function makeVolumeGroup(name: 'data' | 'thick'): Promise<void> {
 
 export const removeVolumeGroup = (name: 'data' | 'thick') => run('vgremove', ['--force', name]);
 
-/** All but the thin pool. */
+/** Returns all logical volumes of the group except the thin pool. */
 export async function volumesOf(group: 'data' | 'thick'): Promise<string[]> {
   const names = ['--noheadings', '--options', 'lv_full_name', '--select', 'lv_name!=pool', group];
   const lines = (await run('lvs', names)).stdout.split('\n');
@@ -50,7 +57,7 @@ export async function makePool(): Promise<void> {
 
 export const removePool = () => run('zpool', ['destroy', '-f', 'tank']);
 
-/** An NFS export and the SMB share `disks` (root, `secret`) of the folder /srv/nfs. */
+/** Serves /srv/nfs as an NFS export and as the SMB share `disks` (user root, password `secret`). */
 export async function startFileServers(): Promise<void> {
   if ((await readMounts()).some(({ point }) => point === '/srv/nfs')) return;
   await mkdir('/srv/nfs', { recursive: true });
@@ -63,7 +70,8 @@ export async function startFileServers(): Promise<void> {
   await run('rpcbind', []);
   await run('exportfs', ['-ra']);
   await run('rpc.mountd', []);
-  // Else the first writes wait one and a half minutes for clients of an earlier server.
+  // Shorten the NFS grace period. By default, the first writes wait 90 seconds for clients of a previous
+  // server instance.
   for (const time of ['lease', 'grace']) await writeFile(`/proc/fs/nfsd/nfsv4${time}time`, '10\n');
   await run('rpc.nfsd', ['4']);
   const share = '[disks]\npath = /srv/nfs\nwritable = yes\nforce user = root\n';
@@ -80,7 +88,7 @@ export async function startFileServers(): Promise<void> {
 
 export const iscsiTarget = 'iqn.2003-01.org.example:disks';
 
-/** An iSCSI target with two disks of 64 MiB, and the node's own part in iSCSI. */
+/** Starts an iSCSI target with two 64 MiB LUNs, and the node's initiator daemon. */
 export async function startIscsi(): Promise<void> {
   const tgtadm = (mode: string, op: string, ...args: readonly string[]) =>
     run('tgtadm', ['--lld', 'iscsi', '--mode', mode, '--op', op, '--tid', '1', ...args]);

@@ -1,4 +1,7 @@
-/** A process that carries out calls of a storage driver, to be killed in the middle of one. See test/support/storage/driver-kills.ts. */
+/**
+ * Child process that runs storage driver calls, so that a test can kill it in the middle of a call. See
+ * test/support/storage/driver-kills.ts.
+ */
 import type { StorageDriver } from '../../../packages/server/src/storage/driver.ts';
 import { createNfsImagesDriver } from '../../../packages/server/src/storage/drivers/network/nfs-images.ts';
 import {
@@ -12,7 +15,10 @@ import { bareHost } from '../../support/storage/storage-subject.ts';
 const definition = JSON.parse(process.argv[2] ?? '{}') as DriverDefinition;
 const { type, properties, secrets, runFolder } = definition;
 const config = { storage: 'test', type, properties };
-/** The registry chooses it only where the kernel has no client. */
+/**
+ * Adds `nfs-images` as an explicit type. The registry selects that driver only when the kernel has no NFS
+ * client.
+ */
 const types: StorageTypes = {
   ...storageTypes,
   'nfs-images': { ...(storageTypes.nfs as StorageType), create: createNfsImagesDriver },

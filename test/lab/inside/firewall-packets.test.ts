@@ -1,5 +1,5 @@
 /**
- * The firewall on the packets of Debian's kernel, which tracks connections on bridges; the kernel of the other tests may lack that.
- * Runs in the lab guest, see test/lab.
+ * Tests packet filtering on Debian's kernel, which supports connection tracking on bridges. The kernel that
+ * runs the other tests may lack that support. Runs in the lab guest (see test/lab).
  */
 import '../../integration/network/firewall-packets.test.ts';

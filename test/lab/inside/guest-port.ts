@@ -1,4 +1,7 @@
-/** Connects the device of a guest as the product does: `node guest-port.mjs <device> <settings as JSON>`. */
+/**
+ * Connects a guest's network device using the production code. Usage:
+ * `node guest-port.mjs <device> <settings as JSON>`.
+ */
 import { configureTap, type TapSettings } from '../../../packages/server/src/network/tap.ts';
 
 const [name = '', settings = '{}'] = process.argv.slice(2);

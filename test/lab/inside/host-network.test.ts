@@ -1,6 +1,6 @@
 /**
- * Changes of a host's network with VLANs, a bond and Open vSwitch on trial: whatever is wrong with them, the node and its
- * guests are reachable again. Runs in the lab guest, see test/lab.
+ * Tests trial changes to a host network with VLANs, a bond and Open vSwitch. After any faulty change, the
+ * node and its guests must become reachable again. Runs in the lab guest (see test/lab).
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { keepNetwork, NetworkMachine, type NetworkPlan } from '../../support/net
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
-/** Two ports joined by LACP, a VLAN-aware bridge on them, the node in VLAN 10 and the guest in VLAN 20. */
+/** A VLAN-aware bridge on an LACP bond of two ports. The node is in VLAN 10 and the guest is in VLAN 20. */
 const plan: NetworkPlan = {
   interfaces: `auto lo
 iface lo inet loopback
@@ -61,16 +61,17 @@ bridge vlan add dev veth900i0 vid 20 pvid untagged`,
   guest: '203.0.113.20/24',
 };
 
-/** Bundled beside this file. */
+/** The program is bundled alongside this file. */
 const guestPortProgram = `${process.env.RYOKAN_TEST_CHECKOUT}/test-output/guest-port.mjs`;
 const path = '/nodes/machine/network';
 const code = 'a-code-of-the-browser';
 const [node, guest] = ['198.51.100.10', '203.0.113.20'];
-/** Seconds for the confirmation, the time of ifupdown2 included. */
+/** Time allowed for confirming a change, including the time that ifupdown2 needs to apply it. */
 const patience = 25;
 /**
- * Seconds until node and guests are to be reachable again. Of the 60 that are promised, 45 belong to the confirmation; but this machine is
- * emulated, and ten times slower than a real one.
+ * Time within which the node and its guests must be reachable again. The promised 60 seconds include 45 for
+ * the confirmation. The tests use a shorter confirmation timeout because this emulated machine is ten times
+ * slower than a real one.
  */
 const promised = 60;
 
@@ -105,7 +106,9 @@ const set = (iface: string, type: string, fields: Record<string, string | number
 const apply = (seconds = patience) =>
   admin.call<string>('PUT', path, { 'confirmation-code': code, 'revert-after': seconds });
 
-/** Applies what is pending, and measures how long the node cannot be reached. */
+/**
+ * Applies the pending changes, and asserts that they cut off the node and are reverted within the time limit.
+ */
 async function comesBack(more: () => void = () => {}): Promise<void> {
   await apply();
   await waitFor(async () => !(await pings(node)), { timeout: 120, what: 'the node to be cut off' });
@@ -125,7 +128,7 @@ describe('trial:', () => {
     await start();
   });
   afterAll(end);
-  // Also behind a test that has failed.
+  // Start each test from a clean state, even if the previous test failed.
   beforeEach(async () => {
     const isFree = () => {
       const state = trial();
@@ -284,7 +287,7 @@ describe('trial:', () => {
     await keepNetwork(admin);
     expect(await machine.run('ovs-vsctl', 'list-ports', 'vmbr1')).toBe('eno3\n');
     original = await readFile(machine.interfaces, 'utf8');
-    // Guests without a VLAN and in one.
+    // Connect the guest both with and without a VLAN tag.
     const connect = (settings: object) =>
       machine.run(process.execPath, guestPortProgram, 'veth900i0', JSON.stringify(settings));
     const [plain, tagged] = ['192.0.2.20', '198.18.20.20'];
@@ -303,12 +306,12 @@ describe('trial:', () => {
     await reaches(plain);
     expect(await machine.run('ovs-vsctl', 'list-ports', 'vmbr1')).toBe('eno3\ntapv0vmbr1\n');
 
-    // A wrong address: the change goes, the bridge comes back, and the guest is on it.
+    // Set a wrong address. After the revert, the bridge must be restored with the guest still attached.
     await set('vmbr1', 'OVSBridge', { cidr: '192.0.2.99/24' });
     await apply(5);
     await phase('reverted');
     await Promise.all([reaches('192.0.2.10'), reaches(plain)]);
-    // Without the bridge that joins the guest to it.
+    // The list omits the helper bridge that connects the guest to vmbr1.
     const rows = await admin.get<{ iface: string; guests?: number[] }[]>(path);
     expect(
       rows.filter(({ iface }) => iface.startsWith('vmbr1')).map(({ iface, guests }) => [iface, guests]),

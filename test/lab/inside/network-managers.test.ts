@@ -1,6 +1,7 @@
 /**
- * Hosts that NetworkManager, netplan or systemd-networkd has configured by its own files change to ifupdown2 and back: a bond with
- * LACP, a VLAN on it, a static route and an address from DHCP. Runs in the lab guest, see test/lab.
+ * Migrates hosts configured by NetworkManager, netplan or systemd-networkd to ifupdown2 and back. The setup
+ * has an LACP bond with a VLAN on it, a static route and a DHCP address. Runs in the lab guest (see
+ * test/lab).
  */
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -53,7 +54,7 @@ const profile = (type: string, name: string, ...settings: string[]) => [
   ...['connection', 'add', 'type', type, 'con-name', name, 'ifname', name, ...settings],
 ];
 const none = ['ipv4.method', 'disabled', 'ipv6.method', 'disabled'];
-/** Arguments of nmcli, which writes the files. */
+/** Arguments for nmcli, which writes the connection profiles. */
 const profiles = [
   profile('bond', 'bond0', 'bond.options', 'mode=802.3ad,miimon=100,lacp_rate=fast', ...none),
   profile('ethernet', 'eno1', 'master', 'bond0'),
@@ -70,7 +71,7 @@ const path = '/nodes/machine/network';
 let machine: NetworkMachine;
 let admin: ApiSession;
 
-/** The machine with the program that stands for systemd, and a DHCP server beside it. */
+/** Creates the machine with a fake systemctl, and starts a DHCP server on its network. */
 async function begin(): Promise<void> {
   machine = await NetworkMachine.create(plan);
   await writeFile(`${machine.folder}/bin/systemctl`, systemctl, { mode: 0o755 });
@@ -109,7 +110,7 @@ const runs = (service: string) =>
     () => false,
   );
 
-/** Migrates, reverts, migrates again and returns. */
+/** Migrates to ifupdown2, reverts the change, then migrates again and confirms it. */
 async function there(manager: string, service: string): Promise<void> {
   await reachable();
   admin = await machine.startNode();
@@ -168,7 +169,7 @@ describe('systemd-networkd:', () => {
   beforeAll(begin);
   afterAll(end);
   test('its files become a configuration of ifupdown2', async () => {
-    // What netplan makes of its own, as files of the service.
+    // Generate systemd-networkd files with netplan, and install them as native config of the service.
     const yaml = `${machine.folder}/etc/netplan/all.yaml`;
     await mkdir(`${machine.folder}/etc/netplan`, { recursive: true });
     await writeFile(yaml, netplan, { mode: 0o600 });
@@ -186,7 +187,7 @@ describe('NetworkManager:', () => {
   beforeAll(begin);
   afterAll(end);
   test('its files become a configuration of ifupdown2', async () => {
-    // Else it makes a profile of its own for each device, before its file is there.
+    // Stop NetworkManager from creating a default profile for each device before the test has added its own.
     const settings = `${machine.folder}/etc/NetworkManager/conf.d`;
     await mkdir(settings, { recursive: true });
     await writeFile(`${settings}/test.conf`, '[main]\nno-auto-default=*\n');

@@ -1,6 +1,7 @@
 /**
- * What the tests here need of vitest, in one process and a small file: vitest itself takes minutes to start where everything is
- * emulated. test/support/lab/kernel-lab.ts puts it in the place of `vitest` when it bundles them.
+ * Minimal single-process replacement for the parts of vitest that these tests use, because vitest takes
+ * minutes to start under emulation. test/support/lab/kernel-lab.ts substitutes it for `vitest` when it
+ * bundles the tests.
  */
 import {
   ASYMMETRIC_MATCHERS_OBJECT,
@@ -66,7 +67,7 @@ export const expect = Object.assign(
 setState({ ...getState(expect as never), assertionCalls: 0 }, expect as never);
 globals[GLOBAL_EXPECT] = expect;
 
-/** Only tests whose full name matches this. */
+/** Only tests whose full name matches this pattern are run. */
 const wanted = new RegExp(process.argv[2] ?? '');
 const isWanted = (one: Group | { readonly name: string }): boolean =>
   one instanceof Group ? one.children.some(isWanted) : wanted.test(one.name);

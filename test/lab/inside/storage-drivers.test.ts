@@ -1,4 +1,7 @@
-/** The conformance suite of storage drivers on what needs a kernel of its own. Runs in the lab guest, see test/lab. */
+/**
+ * Runs the storage driver conformance suite on backends that need a dedicated kernel. Runs in the lab guest
+ * (see test/lab).
+ */
 import { mkdir, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -45,7 +48,7 @@ const config = (type: string, properties: Record<string, string>) => ({
 
 const lvmHost = bareHost('/run/lvm-test');
 const runFolder = '/run/lvm-test';
-/** Made beside this file's own bundle. */
+/** The program is bundled alongside this file. */
 const program = resolve('test-output/driver-process.mjs');
 
 describe('thin volumes', () => {
@@ -109,7 +112,7 @@ describe('zfs', () => {
     const definition = config('zfspool', { pool, sparse: '1' });
     const subject = storageSubject(
       () => createZfsDriver(definition),
-      // udev looks at new devices for a moment.
+      // Wait for udev, which briefly holds new devices open to probe them.
       () => run('udevadm', ['settle']).then(() => run('zfs', ['destroy', '-R', pool])),
     );
     return { program, definition: { ...definition, runFolder }, subject };
@@ -122,7 +125,10 @@ describe('servers', () => {
   let count = 0;
   beforeAll(startFileServers);
 
-  /** A folder of its own on the server each time; `properties` say how it is reached by its name. */
+  /**
+   * Returns a factory that creates a new directory on the server for each test. `properties` maps the
+   * directory name to the storage properties that address it.
+   */
   const folderOf =
     (type: 'nfs' | 'cifs', properties: (name: string) => Record<string, string>, secrets = {}) =>
     async () => {
@@ -220,7 +226,10 @@ describe('iscsi', () => {
   });
 });
 
-/** With folders beside them, which everything else goes through on its way from another node. */
+/**
+ * Copies disks between all pairs of the given storages. Also adds a directory storage, because transfers from
+ * another node pass through one.
+ */
 async function copyPairs(sections: Readonly<Record<string, string>>, documents = {}): Promise<void> {
   const folder = '/srv/pairs';
   await mkdir(`${folder}/files`, { recursive: true });

@@ -1,4 +1,7 @@
-/** Volume groups with the commands that a disk meets in its life. Runs on User-Mode Linux, see test/integration/storage/lvm.test.ts. */
+/**
+ * Tests the lifecycle of a disk on LVM volume groups. Runs on User-Mode Linux (see
+ * test/integration/storage/lvm.test.ts).
+ */
 import { writeFile } from 'node:fs/promises';
 import { beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -16,7 +19,7 @@ const config = (type: string, properties: Record<string, string>) => ({
 });
 
 beforeAll(async () => {
-  // Nobody answers for udev here, and the configuration cannot be written.
+  // udev is not running here, and the default LVM config is read-only.
   const settings = [
     'activation { monitoring = 0 udev_sync = 0 udev_rules = 0 reserved_memory = 256 }',
     'backup { backup = 0 archive = 0 }',

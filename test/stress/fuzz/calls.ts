@@ -1,4 +1,7 @@
-/** Calls made from the method records: every method in turn, its parameters from `values.ts`. The same for the same seed. */
+/**
+ * Generates fuzz requests from the method definitions, with parameter values from `values.ts`. The output is
+ * deterministic for a given seed.
+ */
 import type { Method } from '../../../packages/api/src/method.ts';
 import type { TSchema } from '../../../packages/api/src/schema/types.ts';
 import type { Random } from './random.ts';
@@ -6,17 +9,20 @@ import { type Surroundings, type Value, valueFor } from './values.ts';
 
 export interface FuzzCall {
   readonly method: Method;
-  /** Path and query below /api2/json, as on the wire. */
+  /** URL-encoded path and query string, relative to /api2/json. */
   readonly target: string;
   readonly contentType?: string;
   readonly body?: string;
 }
 
-/** Changing calls that are about the machine itself; a test has no business there. */
+/** Paths at which write requests change the host itself. The fuzzer must not send those requests. */
 const aboutTheMachine =
   /^\/nodes\/\{node\}\/(dns|hosts|time|network|apt|services|certificates|execute|disks|status|wakeonlan|accelerator)\b/;
 
-/** Their answers to wrong passwords wait for seconds, and too many of them close the door. */
+/**
+ * Returns true for login methods. They delay the response to a wrong password by seconds, and too many
+ * failures cause a lockout.
+ */
 export const isLogin = (method: Method): boolean =>
   'user' in method.permission && method.permission.user === 'world' && method.verb !== 'GET';
 
@@ -50,7 +56,7 @@ function valuesFor(random: Random, method: Method, around: Surroundings): Record
   const optional = properties.length - required.size;
   const values: Record<string, Value> = Object.create(null);
   for (const [name, schema] of properties) {
-    // One parameter in twenty that must be there is not; of those that may be there, about three are.
+    // Omit a required parameter 5% of the time, and include about three optional parameters.
     const wanted = required.has(name) ? 0.95 : Math.min(0.5, 3 / optional);
     if (random.chance(wanted)) values[name] = valueFor(random, name, schema, around);
   }
@@ -59,10 +65,16 @@ function valuesFor(random: Random, method: Method, around: Surroundings): Record
   return values;
 }
 
-/** Not longer than what a request's head may have; no escape is cut through. */
+/**
+ * Truncates a percent-encoded string to fit the request header size limit, without splitting an escape
+ * sequence.
+ */
 const shortened = (escaped: string): string => escaped.slice(0, 1200).replace(/%.?$/, '');
 
-/** Not longer than a body may be: what lies beyond is the transport's to refuse, and has tests of its own. */
+/**
+ * Keeps bodies within the size limit. Larger bodies are rejected by the transport layer, which has its own
+ * tests.
+ */
 const longestBody = 500_000;
 
 const cut = (body: string): string => (body.length > longestBody ? body.slice(0, longestBody) : body);
@@ -79,5 +91,5 @@ function formOf(values: Readonly<Record<string, Value>>): string {
 
 const textOf = (value: Value): string => (typeof value === 'object' ? JSON.stringify(value) : String(value));
 
-/** Half a surrogate pair cannot be percent-encoded. */
+/** Replaces lone surrogates, which cannot be percent-encoded. */
 const wellFormed = (text: string): string => text.replace(/\p{Surrogate}/gu, '\ufffd');

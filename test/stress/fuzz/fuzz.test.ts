@@ -1,7 +1,10 @@
 /**
- * Calls of every method with made-up parameters against a running node: no crash, no hang, no error but those that the
- * API documents, no file outside of the data folder, and all documents can be read afterwards. 2,000 calls of a seed that
- * changes every day; `./ryokan test fuzz` makes 20,000. RYOKAN_FUZZ_SEED repeats a run, RYOKAN_FUZZ_CALLS sets its length.
+ * Calls every API method on a running node with generated parameters. Checks that the node does not crash or
+ * hang, returns only documented errors, creates no files outside the data directory, and can still read all
+ * documents afterwards.
+ *
+ * By default it sends 2,000 requests with a seed that changes daily. `./ryokan test fuzz` sends 20,000. Set
+ * RYOKAN_FUZZ_SEED to reproduce a run and RYOKAN_FUZZ_CALLS to change the number of requests.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,11 +22,13 @@ import type { Surroundings } from './values.ts';
 
 const seed = Number(process.env.RYOKAN_FUZZ_SEED ?? Math.floor(Date.now() / 86_400_000));
 const count = Number(process.env.RYOKAN_FUZZ_CALLS ?? 2000);
-/** Longest time of an answer (ms). */
 const patience = 5000;
-/** And one that waits for a task to be done with a guest, as in the public API, and then says which one it is (ms). */
+/**
+ * Time limit for a request that waits for a task to release a guest lock, as in the public API, and then
+ * fails with the name of that task.
+ */
 const lockPatience = 12_000;
-/** One login in so many calls: their answers are slow on purpose. */
+/** One in this many requests is a login. Logins are rare because their responses are deliberately slow. */
 const loginEvery = 400;
 
 let node: TestNode;
@@ -52,10 +57,13 @@ const send = (call: FuzzCall): Promise<Answer> =>
     timeout: 60_000,
   });
 
-/** The answer, or why there is none; milliseconds. */
+/**
+ * Sends the request. Returns the response, or an error message if there is none, and the elapsed time in ms.
+ */
 async function timed(call: FuzzCall): Promise<{ answer: Answer | string; time: number }> {
   const begin = performance.now();
-  // A connection that the server had just closed says nothing; a second one must bring an answer.
+  // Retry once, because the server may have just closed the connection. The second attempt must get a
+  // response.
   const answer = await send(call).catch(() =>
     send(call).catch((error: unknown) => `no answer: ${String(error)}`),
   );
@@ -65,12 +73,12 @@ async function timed(call: FuzzCall): Promise<{ answer: Answer | string; time: n
 const limitOf = (answer: Answer | string): number =>
   typeof answer !== 'string' && answer.body.includes('"code":"locked"') ? lockPatience : patience;
 
-/** What is wrong with an answer; undefined when it is one that the API documents. */
+/** Describes what is wrong with a response. Returns undefined if the API documents such a response. */
 function complaint(answer: Answer, method: Method): string | undefined {
   if (answer.status === 401) return isLogin(method) ? undefined : 'the session is over';
   if (answer.status < 400) return undefined;
   const text = answer.body.toString();
-  // Limits of the transport are answered before any method is looked for.
+  // The transport layer enforces its size limits before routing, so these responses have no error code.
   if (answer.status === 501 && text.includes('for data too large')) return undefined;
   if ([414, 431].includes(answer.status)) return undefined;
   return text.includes('"code":"') ? undefined : `status ${answer.status}: ${text.slice(0, 300)}`;
@@ -89,7 +97,8 @@ test(`${count} calls of seed ${seed}`, async () => {
   const late: Promise<void>[] = [];
   const check = async (call: FuzzCall) => {
     let { answer, time } = await timed(call);
-    // A busy machine can hold up one answer, but not the same one twice.
+    // Retry a slow request once. A busy machine may delay one response, but is unlikely to delay the same
+    // request twice.
     if (time > limitOf(answer)) ({ answer, time } = await timed(call));
     if (time > limitOf(answer)) wrong.push(`${Math.round(time)} ms: ${shown(call)}`);
     const problem = typeof answer === 'string' ? answer : complaint(answer, call.method);
@@ -119,7 +128,8 @@ test('the log knows of no fault of the server', async () => {
 });
 
 test('no file outside of the data folder', async () => {
-  // Where a hostile name could lead: the places that it names, and what is relative to where the daemon runs.
+  // Directories that a malicious name could reach, by an absolute path or relative to the daemon's working
+  // directory.
   const places = [
     '/',
     '/etc',
@@ -153,7 +163,7 @@ test('no file outside of the data folder', async () => {
 
 test('after a restart every document can be read', async () => {
   const active = () => admin.get<{ upid: string }[]>(`${node.path}/tasks`, { source: 'active' });
-  // Some wait for minutes for machines that do not exist.
+  // Stop the remaining tasks. Some would wait minutes for machines that do not exist.
   for (const { upid } of await active())
     await admin.call('DELETE', `${node.path}/tasks/${upid}`).catch(() => {});
   await waitFor(async () => (await active()).length === 0 || undefined, {

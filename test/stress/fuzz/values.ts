@@ -1,19 +1,27 @@
-/** Values for parameters: such as a client would give, at the border of what is allowed, of wrong types, hostile, huge. */
+/**
+ * Generates parameter values for the fuzzer: valid, boundary, wrongly typed, malicious and oversized ones.
+ */
 import type { TSchema } from '../../../packages/api/src/schema/types.ts';
 import type { Random } from './random.ts';
 
 export type Value = string | number | boolean | null | readonly Value[] | { readonly [key: string]: Value };
 
-/** What the values of one run have to do with the node that they are for. */
+/** Properties of the node under test that generated values refer to. */
 export interface Surroundings {
   readonly node: string;
-  /** A folder inside the node's data for parameters that are paths of the host. */
+  /** Directory inside the node's data directory, used for parameters that are host paths. */
   readonly folder: string;
-  /** Part of every hostile text that could become a file name, so that such files are found anywhere. */
+  /**
+   * Marker included in every malicious string that could become a file name, so that the test can search for
+   * such files.
+   */
   readonly mark: string;
 }
 
-/** Values that exist on the node, by the name of the parameter: only with them a call gets further than the first check. */
+/**
+ * Returns plausible values for the named parameter, such as objects that exist on the node. Without them, a
+ * request would never get past the first check.
+ */
 function known(name: string, around: Surroundings): readonly Value[] | undefined {
   const lists: Readonly<Record<string, readonly Value[]>> = {
     node: [around.node],
@@ -35,7 +43,7 @@ function known(name: string, around: Surroundings): readonly Value[] | undefined
     poolid: ['p1', 'p1/p2'],
     snapname: ['s1', 's2', 'current'],
     volume: ['iso/a.iso', 'local:iso/a.iso', 'local:100/vm-100-disk-0.qcow2', 'snippets/a.yaml'],
-    // Never one that the machine could have.
+    // Never use a device that could exist on the host.
     device: ['/dev/none'],
     devices: ['/dev/none', '/dev/none,/dev/none2'],
     disk: ['scsi0', 'scsi1', 'ide2', 'unused0', 'rootfs'],
@@ -66,7 +74,10 @@ function known(name: string, around: Surroundings): readonly Value[] | undefined
   return Object.hasOwn(lists, name) ? lists[name] : undefined;
 }
 
-/** Parameters that name a place on the host or the network: a hostile value there is a legal wish of an administrator. */
+/**
+ * Parameters that name a location on the host or the network. They only get valid values, because the node
+ * would carry out a malicious value as a legitimate request from an administrator.
+ */
 const places = new Set([
   'path',
   'url',
@@ -94,7 +105,10 @@ const places = new Set([
   'preallocation',
 ]);
 
-/** Of these no value is made up: they would lock the test out or stop the machine. */
+/**
+ * Predicates that a generated value must satisfy, by parameter name. They exclude values that would lock the
+ * test out or stop the machine.
+ */
 export const kept: Readonly<Record<string, (value: Value) => boolean>> = {
   userid: (value) => !/admin@|root@/.test(JSON.stringify(value)),
   users: (value) => !/admin@|root@/.test(JSON.stringify(value)),

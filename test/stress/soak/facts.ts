@@ -1,17 +1,21 @@
 /**
- * What the node has to know: for each subject (a user, a guest, a file) the states that it may be in. An acknowledged change
- * leaves one; a change whose answer never came leaves the state before it and the one after it.
+ * Model of the node's expected state. Tracks the set of states that each subject (a user, guest or file) may
+ * be in. An acknowledged change leaves only the new state. A change without a response leaves both the old
+ * and the new state possible.
  */
 export class Facts {
   readonly #states = new Map<string, ReadonlySet<string>>();
-  /** What `allow` added while a change was under way: its answer may have been sent before and arrive after. */
+  /**
+   * States added by `allow` while a change was in flight. They stay possible, because the response may have
+   * been sent before the `allow` call and arrived after it.
+   */
   readonly #meanwhile = new Map<string, Set<string>>();
-  /** The last changes, newest last, for the message of a failed round. */
+  /** Recent changes, newest last. Included in the error message when a round fails. */
   readonly log: string[] = [];
-  /** Acknowledged changes so far, by kind of subject. */
+  /** Number of acknowledged changes per kind of subject. */
   readonly acknowledged = new Map<string, number>();
 
-  /** `absent` before anything was said of it. */
+  /** Returns the states that a subject may be in. An unknown subject is `absent`. */
   possible(subject: string): ReadonlySet<string> {
     return this.#states.get(subject) ?? new Set([absent]);
   }
@@ -20,7 +24,10 @@ export class Facts {
     return [...this.#states.keys()];
   }
 
-  /** Makes a change. Errors are no failure here: the answer may have been lost, or the change refused. */
+  /**
+   * Applies a change and updates the possible states. Errors do not fail the test, because the response may
+   * have been lost or the change rejected.
+   */
   async change(subject: string, state: string, act: () => Promise<unknown>): Promise<void> {
     const before = this.possible(subject);
     this.#states.set(subject, new Set([...before, state]));
@@ -38,12 +45,12 @@ export class Facts {
     }
   }
 
-  /** What was found is what holds from now on. */
+  /** Records an observed state as the only possible one. */
   settle(subject: string, state: string): void {
     this.#states.set(subject, new Set([state]));
   }
 
-  /** Something else than a change of ours may have led there. */
+  /** Adds a possible state caused by something other than a tracked change, such as a killed process. */
   allow(subject: string, state: string): void {
     this.#states.set(subject, new Set([...this.possible(subject), state]));
     this.#meanwhile.get(subject)?.add(state);

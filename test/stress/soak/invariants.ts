@@ -1,4 +1,4 @@
-/** What has to be true whenever a node is left alone for a moment, whatever was killed before. */
+/** Invariants that must hold once a node is idle, no matter which process was killed before. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isAlive } from '../../../packages/server/src/host/process/procfs.ts';
@@ -6,16 +6,22 @@ import { openSqlite } from '../../../packages/server/src/host/sqlite.ts';
 import { absent } from './facts.ts';
 import type { Place } from './workloads.ts';
 
-/** What does no harm until the node's next start removes it: files that a killed process was writing, a guest's empty folder for images. */
+/**
+ * Matches harmless leftovers that the node removes on its next start: files that a killed process was writing
+ * and empty guest image directories.
+ */
 const untilNextStart = /^(half written: run\/|folder of nobody: )/;
 
-/** All that is wrong, a line each. */
+/** Returns all invariant violations, one string each. */
 export async function problems(place: Place, justStarted: boolean): Promise<string[]> {
   const left = await leftovers(place);
   return [...(await wrongFacts(place)), ...left.filter((line) => justStarted || !untilNextStart.test(line))];
 }
 
-/** Acknowledged changes are there; the state of each guest is that of its process. */
+/**
+ * Checks that all acknowledged changes are present and that each guest's status matches its process. Returns
+ * the violations.
+ */
 async function wrongFacts({ node, admin, facts }: Place): Promise<string[]> {
   const found = new Map<string, string>();
   for (const { userid, comment } of await admin.get<{ userid: string; comment?: string }[]>(
@@ -59,7 +65,10 @@ async function wrongFacts({ node, admin, facts }: Place): Promise<string[]> {
   return wrong;
 }
 
-/** Undo records, held locks, volumes that no configuration names, half written files, sockets of stopped guests. */
+/**
+ * Finds leftover undo records, held locks, unreferenced volumes, partially written files and sockets of
+ * stopped guests.
+ */
 async function leftovers({ node, facts }: Place): Promise<string[]> {
   const { undos, locks } = readNode(join(node.dataDir, 'node.db'));
   const configs = readConfigs(join(node.dataDir, 'config.db'));

@@ -1,4 +1,4 @@
-/** Ends processes of a node as a crash does. */
+/** Kills processes of a node to simulate crashes. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { signal } from '../../support/node/signal.ts';
@@ -7,7 +7,7 @@ import type { Place } from './workloads.ts';
 
 const kinds = ['daemon', 'gateway', 'worker', 'worker', 'guest'] as const;
 
-/** Kills one process and says which; the node may be down then. */
+/** Kills a random process and returns a description of it. The node may be down afterward. */
 export async function killOne(place: Place, random: Random): Promise<string> {
   const kind = random.pick(kinds);
   const daemon = await place.node.daemonPid();
@@ -18,7 +18,7 @@ export async function killOne(place: Place, random: Random): Promise<string> {
   return kind;
 }
 
-/** How their command lines look; a worker has a title of its own. */
+/** Patterns that match the command line of each process. Workers set their own process title. */
 const programs = { gateway: /\/gateway\.mjs/, worker: /^ryokan-worker|\/worker\.js/ } as const;
 
 async function childOf(parent: number, program: RegExp): Promise<number | undefined> {

@@ -1,8 +1,10 @@
 /**
- * A node under constant use whose processes are killed at random. After each kill everybody rests for a moment, and then
- * every acknowledged change has to be there, nothing may be left over and each state has to be right. Two minutes in each run
- * of the tests; `./ryokan test soak` goes on for half an hour. RYOKAN_SOAK_SEED repeats the same decisions,
- * RYOKAN_SOAK_SECONDS sets the length.
+ * Keeps a node under constant use while killing its processes at random. After each kill, the workloads pause
+ * and the test checks that every acknowledged change is present, nothing is left over and every state is
+ * correct.
+ *
+ * A normal test run takes two minutes, and `./ryokan test soak` runs for half an hour. Set RYOKAN_SOAK_SEED
+ * to repeat the same random decisions and RYOKAN_SOAK_SECONDS to set the duration.
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -46,13 +48,17 @@ afterAll(async () => {
   await node.stop();
 });
 
-/** Everybody at work until `rest` is called, which resolves when the last one has put down what they were at. */
+/**
+ * Runs all activities until `rest` is called. `rest` resolves once every activity has finished its current
+ * operation.
+ */
 function work(random: Random): { rest(): Promise<void> } {
   let working = true;
   const workers = activities.map(async (activity) => {
     const own = new Random(random.below(2 ** 31));
     while (working) {
-      // While the node is down there is nothing to do; a console may well break off in the middle of a crash.
+      // Skip the activity while the node is down. Errors are ignored, because a crash can interrupt an
+      // operation such as a console session.
       const there = await place.admin.get('/version').catch(() => undefined);
       if (there) await activity(place, own).catch(() => {});
       await sleep(there ? 20 : 200);
@@ -66,7 +72,7 @@ function work(random: Random): { rest(): Promise<void> } {
   };
 }
 
-/** Waits until no task runs. */
+/** Waits until no task is running. */
 async function settle(): Promise<void> {
   const { node, admin } = place;
   let running: string[] = [];
@@ -115,7 +121,7 @@ test(
         },
       );
     }
-    // Else the crowd has done nothing but fail.
+    // Make sure that enough operations succeeded. Otherwise the test would pass even if they all failed.
     const kinds = ['user', 'qemu', 'lxc', 'power', 'snapshot', 'file'];
     for (const kind of kinds) expect(place.facts.acknowledged.get(kind), kind).toBeGreaterThan(rounds / 4);
   },

@@ -1,4 +1,7 @@
-/** Constant use of a node: each of these does one thing after another, as its random numbers say, until it is told to rest. */
+/**
+ * Workloads that keep a node under constant use. Each activity performs one random operation per call and is
+ * repeated until the test pauses it.
+ */
 import { request } from 'node:https';
 import { type ApiSession, CallError } from '../../support/node/api-session.ts';
 import type { TestNode } from '../../support/node/node.ts';
@@ -29,7 +32,7 @@ export const users: Activity = async ({ admin, facts }, random) => {
   }
 };
 
-/** A life of guests with numbers from `first` on. */
+/** Creates, starts, stops, changes, snapshots and removes guests with VMIDs starting at `first`. */
 export const guests =
   (kind: 'qemu' | 'lxc', first: number): Activity =>
   async ({ node, admin, facts }, random) => {
@@ -72,7 +75,7 @@ export const guests =
 const virtualMachine = { memory: 16, serial0: 'socket', scsi0: 'local:1' };
 const container = { ostemplate: 'local:vztmpl/busybox.tar.gz', rootfs: 'local:0.03', memory: 32, swap: 0 };
 
-/** Opens consoles of whatever runs and goes away again, often at once. */
+/** Opens a console of a running guest and closes it again, often immediately. */
 export const consoles: Activity = async ({ node, admin, facts }, random) => {
   const running = facts
     .subjects()
@@ -89,7 +92,7 @@ export const consoles: Activity = async ({ node, admin, facts }, random) => {
   }
 };
 
-/** Uploads images of up to 8 MiB and removes them. */
+/** Uploads and removes ISO images of up to 8 MiB. */
 export const uploads: Activity = async ({ node, admin, facts }, random) => {
   const name = `f${random.below(3)}.iso`;
   const [subject, storage] = [`file ${name}`, `${node.path}/storage/local`];
@@ -103,12 +106,12 @@ export const uploads: Activity = async ({ node, admin, facts }, random) => {
     if (answer.status !== 200) throw new Error(`${answer.status} ${answer.reason}`);
     const { data } = JSON.parse(answer.body.toString()) as { data: string };
     const { exitstatus } = await admin.taskEnd(data, 30);
-    // What is no image of a CD gets a warning.
+    // The upload finishes with a warning because the file is not a real ISO image.
     if (!/^(OK|WARNINGS.*)$/.test(exitstatus)) throw new Error(exitstatus);
   });
 };
 
-/** Follows the node's events and reads lists, as open pages do. */
+/** Reads lists and subscribes to the node's events, as an open Web UI page does. */
 export const readers: Activity = async ({ node, admin }, random) => {
   const path = random.pick(['/cluster/resources', '/cluster/tasks', '/access/users', `${node.path}/status`]);
   const answer = await admin.answer('GET', path);
@@ -116,7 +119,7 @@ export const readers: Activity = async ({ node, admin }, random) => {
   if (random.chance(0.3)) await followEvents(admin, random.below(1000));
 };
 
-/** Leaves the stream in the middle. */
+/** Subscribes to the event stream and aborts the connection after `time` ms. */
 async function followEvents(admin: ApiSession, time: number): Promise<void> {
   const stream = request(`${admin.client.url}/api2/json/cluster/events`, {
     headers: admin.headers,

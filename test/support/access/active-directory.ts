@@ -1,6 +1,6 @@
 /**
- * A real Active Directory for tests: Samba's domain controller, as far as it is a directory (no Kerberos, SMB or DNS), on
- * 127.0.0.1. Its ports cannot be chosen: 389 and 636. Making the domain takes half a minute.
+ * Runs a real Active Directory for tests: a Samba domain controller on 127.0.0.1 with only LDAP enabled (no
+ * Kerberos, SMB or DNS). Its ports are fixed at 389 and 636. Provisioning the domain takes about 30 seconds.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -12,7 +12,10 @@ import { loadCertificate } from '../../../packages/server/src/cluster/pki/node-c
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { waitFor } from '../node/wait.ts';
 
-/** They are no packages of every test: where systemd runs, they start a file server that the network can reach. */
+/**
+ * Reason to skip these tests, or '' if Samba is installed. The packages are not part of the standard test
+ * setup, because under systemd they start a file server that is reachable from the network.
+ */
 export const activeDirectoryReason =
   existsSync('/usr/sbin/samba') && existsSync('/usr/share/samba/setup/ad-schema')
     ? ''
@@ -22,9 +25,9 @@ export const domain = 'corp.ryokan.test';
 export const base = 'DC=corp,DC=ryokan,DC=test';
 
 export interface ActiveDirectory {
-  /** File of the authority that signed the server's certificate. */
+  /** Path of the CA certificate that signed the server certificate. */
   readonly ca: string;
-  /** samba-tool on the directory's own data: `tool('user', 'create', …)`. */
+  /** Runs samba-tool on the database of this directory, as in `tool('user', 'create', …)`. */
   tool(...args: readonly string[]): Promise<void>;
   stop(): Promise<void>;
 }
@@ -61,7 +64,10 @@ export async function startActiveDirectory(): Promise<ActiveDirectory> {
   };
 }
 
-/** A certificate for 127.0.0.1 in place of the one that Samba makes for itself, and only the directory of all services. */
+/**
+ * Writes a Samba config that enables only LDAP and replaces Samba's self-generated certificate with one for
+ * 127.0.0.1. Returns the path of the CA certificate.
+ */
 async function prepare(folder: string, conf: string): Promise<string> {
   const pki = join(folder, 'pki');
   await loadCertificate(pki, 'dc1');

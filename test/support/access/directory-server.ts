@@ -1,4 +1,7 @@
-/** A real OpenLDAP server for tests: own configuration, data and certificates in a folder, as Debian's user openldap. */
+/**
+ * Runs a real OpenLDAP server for tests, as Debian's `openldap` user. Its config, data and certificates are
+ * in a temporary directory.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -17,9 +20,9 @@ export const baseDn = 'dc=ryokan,dc=test';
 export const users = `ou=people,${baseDn}`;
 export const groups = `ou=groups,${baseDn}`;
 export const adminDn = `cn=admin,${baseDn}`;
-/** May read everything, page by page only. */
+/** Account that can read all entries, but only with paged searches. */
 export const readerDn = `cn=reader,${baseDn}`;
-/** May read no more than 500 entries in all. */
+/** Account that can read at most 500 entries in total. */
 export const limitedDn = `cn=limited,${baseDn}`;
 export const secret = 'Geh: "heim" $1 \\ ß東';
 
@@ -28,26 +31,26 @@ export interface TestUser {
   readonly mail?: string;
   readonly givenName?: string;
   readonly sn?: string;
-  /** Default: the uid and `-password`. */
+  /** Defaults to `<uid>-password`. */
   readonly password?: string;
 }
 
 export interface DirectoryServer {
-  /** ldap and StartTLS on 127.0.0.1. */
+  /** Port for LDAP and StartTLS on 127.0.0.1. */
   readonly port: number;
-  /** ldaps on 127.0.0.1. */
+  /** Port for LDAPS on 127.0.0.1. */
   readonly tlsPort: number;
-  /** File of the authority that signed the server's certificate. */
+  /** Path of the CA certificate that signed the server certificate. */
   readonly ca: string;
-  /** Makes, changes and removes entries as cn=admin. */
+  /** Calls `work` with a client bound as cn=admin, to add, modify or delete entries. */
   change(work: (client: Client) => Promise<unknown>): Promise<void>;
-  /** Stops answering, with its port still open; `resume` goes on. */
+  /** Suspends the server until `resume` is called. The port stays open, but requests get no response. */
   pause(): void;
   resume(): void;
   stop(): Promise<void>;
 }
 
-/** Starts a server that has these users, with `<uid>-password`, and groups of them. */
+/** Starts a server with the given users and groups. Passwords default to `<uid>-password`. */
 export async function startDirectory(
   people: readonly TestUser[],
   teams: Readonly<Record<string, readonly string[]>>,
@@ -150,7 +153,7 @@ function ldif(people: readonly TestUser[], teams: Readonly<Record<string, readon
 const attributeLines = ([key, values]: [string, string | readonly string[]]): string[] =>
   [values].flat().map((value) => `${key}:: ${Buffer.from(value, 'utf8').toString('base64')}`);
 
-/** The DN of a test user; what a DN escapes is escaped (RFC 4514). */
+/** Returns the DN of a test user, escaped according to RFC 4514. */
 export const userDn = (uid: string): string => `uid=${uid.replace(/([,+"\\<>;=#])/g, '\\$1')},${users}`;
 
 function answers(port: number): Promise<boolean> {

@@ -1,25 +1,36 @@
 /**
- * Options of changing methods by which a caller can name what belongs to somebody else. Each has a value of the caller's
- * own, with which the call is not refused, and foreign ones, with which it is: permissions.test.ts tries them all.
- * `./ryokan check` fails for an option that stands neither here nor among those that refer to nothing.
+ * Lists the options of mutating methods through which a caller could reference another user's resources. Each
+ * option has a value that the caller owns, which must be accepted, and foreign values, which must be denied.
+ * permissions.test.ts tries all of them. `./ryokan check` fails for any option that is neither listed as a
+ * reference nor exempted.
  */
 import { allMethods, type Method } from '../../../packages/api/src/method.ts';
 
 export interface Reference {
-  /** Absent when nobody but root@pam may use the option at all: the call without it counts then. */
+  /**
+   * Value that the caller owns. Absent if only root@pam may use the option, in which case the baseline
+   * request omits the option.
+   */
   readonly own?: string;
   readonly foreign: readonly string[];
-  /** What else a call with a foreign value says. */
+  /** Additional parameters to send along with a foreign value. */
   readonly besides?: Readonly<Record<string, string>>;
-  /** Tried as an administrator of all storages and mappings, who may not give away any folder either. */
+  /**
+   * Run the case as an administrator of all storages and mappings. Even that role must not be able to expose
+   * arbitrary host directories.
+   */
   readonly asKeeper?: true;
 }
 
 /**
- * What the world of the test has (see test/integration/access/foreign-value-calls.ts): mine and theirs of each kind. VM 200, 202 and container 201 are
- * the caller's, 100 and 101 are not; of the bridge `vmbr8` the caller may use VLAN 5.
+ * The test fixture (see test/integration/access/foreign-value-calls.ts) has a resource named `mine` and one
+ * named `theirs` of each kind. The caller owns VMs 200 and 202 and container 201, but not guests 100 and 101.
+ * On the bridge `vmbr8`, the caller may only use VLAN 5.
  */
-/** The same word for something that is nobody's: the pool of a storage is one of Ceph or ZFS. */
+/**
+ * For options that share a name with a reference but do not point to an owned resource. For example, the
+ * `pool` of a storage is a Ceph or ZFS pool.
+ */
 const elsewhere: Reference = { foreign: [] };
 const storage: Reference = { own: 'mine', foreign: ['theirs'] };
 const disk: Reference = {
@@ -29,7 +40,10 @@ const disk: Reference = {
 const mapped = (raw: string): Reference => ({ own: 'mapping=mine', foreign: ['mapping=theirs', raw] });
 const rootOnly = (value: string): Reference => ({ foreign: [value] });
 
-/** By `area:option`, `method:option` or `option`; the most exact one counts. Numbers at the end of options are left out. */
+/**
+ * References keyed by `method:option`, `area:option` or `option`. The most specific key wins. Trailing digits
+ * of option names are omitted.
+ */
 export const references: Readonly<Record<string, Reference>> = {
   vmid: { own: '200', foreign: ['100'] },
   'lxc:vmid': { own: '201', foreign: ['101'] },
@@ -116,7 +130,7 @@ export const references: Readonly<Record<string, Reference>> = {
   'copy-to': { foreign: ['theirs'] },
   'backup.copy:storage': { foreign: ['theirs'], besides: { target: 'theirs' } },
   'backup.copy:target': { foreign: ['theirs'] },
-  // Whoever administers both storages may copy all backups.
+  // An administrator of both storages may copy the backups of any guest.
   'backup.copy:vmid': elsewhere,
   fleecing: { own: 'storage=mine', foreign: ['storage=theirs'] },
   dumpdir: rootOnly('/root'),
@@ -132,7 +146,10 @@ export const references: Readonly<Record<string, Reference>> = {
   'storage.create:path': { own: '/srv/ryokan-none', foreign: ['/root', '/var/lib', '/home'], asKeeper: true },
 };
 
-/** Why an option refers to nothing that could be another's, or where it is tried instead. */
+/**
+ * Exempted options, grouped by the reason why they cannot reference another user's resource, or by the test
+ * that covers them instead.
+ */
 const others: Readonly<Record<string, string>> = {
   'a text, a number or a switch of the object itself':
     'volume agent amd-sev audio bios boot bootdisk ciuser cipassword cmd-opts comment command ' +
@@ -192,7 +209,9 @@ const referToNothing = new Map(
   ),
 );
 
-/** Switches, numbers and choices refer to nothing; VMIDs are numbers that do. */
+/**
+ * Returns true for booleans, numbers and enums, which cannot reference a resource. VMIDs are the exception.
+ */
 function isPlain(schema: object): boolean {
   const { type, enum: choices, format } = schema as { type?: string; enum?: unknown; format?: string };
   if (format === 'pve-vmid') return false;
@@ -206,7 +225,10 @@ export interface ForeignCase extends Reference {
   readonly option: string;
 }
 
-/** The reference behind an option: that of the method, of an area (`cluster.mapping.dir`, `lxc`), of the name alone. */
+/**
+ * Looks up the reference for an option: first by method, then by area (`cluster.mapping.dir`, `lxc`), then by
+ * option name alone.
+ */
 function referenceOf(
   { id }: Method,
   option: string,
@@ -217,7 +239,10 @@ function referenceOf(
   return key === undefined ? undefined : [key, references[key] as Reference];
 }
 
-/** Every option that refers to something, of every changing method; of numbered ones the first. */
+/**
+ * Returns a test case for each option of a mutating method that references a resource. Numbered families
+ * contribute only their first member.
+ */
 export function foreignCases(methods: readonly Method[] = allMethods()): ForeignCase[] {
   return methods
     .filter(({ verb }) => verb !== 'GET')
@@ -233,7 +258,9 @@ export function foreignCases(methods: readonly Method[] = allMethods()): Foreign
     );
 }
 
-/** What `./ryokan check` finds missing, and entries that no option has any more. */
+/**
+ * Returns the errors for `./ryokan check`: options that are not classified, and entries that match no option.
+ */
 export function unclassifiedOptions(methods: readonly Method[] = allMethods()): string[] {
   const unused = new Set([...Object.keys(references), ...referToNothing.keys()]);
   const missing = new Set<string>();

@@ -1,6 +1,6 @@
 /**
- * A real OpenID provider for tests (npm oidc-provider) on loopback with TLS and a small login page, and a visitor who
- * walks through it with plain HTTP requests, as a browser would.
+ * Runs a real OpenID provider (npm oidc-provider) for tests, on loopback with TLS and a minimal login page.
+ * Also includes an HTTP client that completes the login flow as a browser would.
  */
 import { createSign, generateKeyPairSync } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -19,18 +19,24 @@ type Claims = Readonly<Record<string, unknown>>;
 
 export interface OpenIdProvider {
   readonly issuer: string;
-  /** File of the authority that signed the provider's certificate. */
+  /** Path of the CA certificate that signed the provider's certificate. */
   readonly ca: string;
-  /** Claims of the people who can log in, by the name that they type. */
+  /** Claims of each account, keyed by login name. */
   readonly accounts: Map<string, Claims>;
-  /** Changes claims of ID tokens before they are signed; for tokens that a good provider would never give. */
+  /**
+   * Modifies the claims of ID tokens before signing, to produce tokens that a well-behaved provider would
+   * never issue.
+   */
   tamper: ((claims: Claims) => Claims) | undefined;
-  /** Follows the address of a login as this person and gives what the browser is sent back with. */
+  /**
+   * Completes the login at `url` as the given user. Returns the URL to which the provider redirects the
+   * browser.
+   */
   visit(url: string, person: string): Promise<URL>;
   stop(): Promise<void>;
 }
 
-/** Starts a provider whose client may be sent back to these addresses. `folder` takes its certificates. */
+/** Starts a provider whose client may use `redirectUrls`. Its certificates are written to `folder`. */
 export async function startOpenIdProvider(
   folder: string,
   redirectUrls: readonly string[],
@@ -114,7 +120,7 @@ export async function startOpenIdProvider(
   };
 }
 
-/** The login page: it asks for a name and takes everybody whom it gets. */
+/** Serves the login page, which accepts any name without a password. */
 async function interact(
   provider: Provider,
   incoming: IncomingMessage,
@@ -133,7 +139,10 @@ async function interact(
   );
 }
 
-/** Follows redirects with cookies, fills in the login page and stops where the provider sends the browser away. */
+/**
+ * Follows redirects with cookies and submits the login form. Returns the first redirect that leaves the
+ * provider's origin.
+ */
 async function walk(start: string, person: string, ca: string): Promise<URL> {
   const cookies = new Map<string, string>();
   let url = new URL(start);

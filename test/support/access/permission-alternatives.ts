@@ -1,25 +1,28 @@
-/** Permission rules of methods as lists of what a caller must hold: for tests that give exactly this, or less. */
+/**
+ * Expands the permission rules of methods into the grants that a caller needs, for tests that grant exactly
+ * those privileges or fewer.
+ */
 import type { Method, Permission } from '../../../packages/api/src/method.ts';
 import type { Parameters } from '../node/http-client.ts';
 
-/** All of `privs` on one ACL path. */
+/** A set of privileges on one ACL path. */
 export interface Grant {
   readonly path: string;
   readonly privs: readonly string[];
 }
 
-/** One way to meet a rule. */
+/** One alternative that satisfies a permission rule. */
 export interface Way {
   readonly grants: readonly Grant[];
-  /** The parameter that must name the caller. */
+  /** Parameter whose value must be the caller's user ID. */
   readonly self?: string;
-  /** No right meets it: root@pam alone. */
+  /** No privilege satisfies the rule. Only root@pam is allowed. */
   readonly root?: true;
 }
 
 type Fill = (template: string) => string;
 
-/** Below these paths a privilege to make things is one to hand out rights: what `modifyPath` takes instead. */
+/** For each ACL root, the allocate privilege that `modifyPath` accepts in place of Permissions.Modify. */
 const allocating: Readonly<Record<string, string>> = {
   vms: 'VM.Allocate',
   storage: 'Datastore.Allocate',
@@ -27,7 +30,8 @@ const allocating: Readonly<Record<string, string>> = {
 };
 
 /**
- * Every way to meet `rule`. `group` is one that the user named in the parameters is a member of, `realm` that user's.
+ * Returns all alternatives that satisfy `rule`. `named` holds a group and the realm of the user that the
+ * request parameters refer to.
  */
 export function waysOf(rule: Permission, fill: Fill, named: { group: string; realm: string }): Way[] {
   const one = (path: string, ...privs: string[]): Way => ({ grants: [{ path, privs }] });
@@ -55,7 +59,7 @@ export function waysOf(rule: Permission, fill: Fill, named: { group: string; rea
 
 const both = (one: Way, other: Way): Way => ({ ...one, ...other, grants: [...one.grants, ...other.grants] });
 
-/** The same without the last privilege of the last grant. */
+/** Returns `grants` without the last privilege of the last grant. */
 export function less(grants: readonly Grant[]): Grant[] {
   const last = grants.at(-1);
   if (!last) return [];
@@ -63,7 +67,10 @@ export function less(grants: readonly Grant[]): Grant[] {
   return [...grants.slice(0, -1), ...(privs.length > 0 ? [{ path: last.path, privs }] : [])];
 }
 
-/** Every list that lacks exactly one privilege of `grants`, and which that is. */
+/**
+ * Returns every variant of `grants` that lacks exactly one privilege, together with a description of the
+ * missing privilege.
+ */
 export function eachLess(grants: readonly Grant[]): { lacks: string; grants: Grant[] }[] {
   return grants.flatMap((grant, at) =>
     grant.privs.map((lacking) => ({
@@ -75,14 +82,20 @@ export function eachLess(grants: readonly Grant[]): { lacks: string; grants: Gra
   );
 }
 
-/** Rules that let any login in, also as one of several ways: the handler then filters or looks closer. */
+/**
+ * Returns true if the rule, or one of its alternatives, admits any logged-in user. The handler then filters
+ * the result or does its own checks.
+ */
 export const isOpen = (rule: Permission): boolean =>
   'user' in rule ? rule.user !== 'root' : 'or' in rule && rule.or.some(isOpen);
 
 export const isForWorld = ({ permission }: Method): boolean =>
   'user' in permission && permission.user === 'world';
 
-/** What a call of a method needs: those required, those of the path, those that its rule looks at. */
+/**
+ * Returns sample values for the parameters that a request needs: required parameters, path parameters and
+ * those that the permission rule refers to.
+ */
 export function sampleParameters(method: Method, samples: Readonly<Record<string, string>>) {
   const inPath = new Set([...method.path.matchAll(/\{([^}]+)\}/g)].map(([, name]) => String(name)));
   const ofRule = [...JSON.stringify(method.permission).matchAll(/\{([\w-]+)\}/g)].map(([, name]) =>

@@ -1,26 +1,26 @@
 /**
- * Grades a server's TLS as scanners do: offers each protocol and each cipher that this OpenSSL knows, one by one, and looks at
- * the certificate. No knowledge of the server's settings.
+ * Grades a server's TLS configuration from the outside, like a scanner. Tries each protocol version and
+ * cipher known to the local OpenSSL and inspects the certificate.
  */
 import { connect, getCiphers, type PeerCertificate, type SecureVersion, type TLSSocket } from 'node:tls';
 
 export interface TlsReport {
-  /** Protocols that the server accepts, best first. */
+  /** Protocol versions that the server accepts, newest first. */
   readonly protocols: readonly string[];
-  /** Ciphers of TLS 1.2 that it accepts, OpenSSL's names. */
+  /** TLS 1.2 ciphers that the server accepts, by their OpenSSL names. */
   readonly ciphers: readonly string[];
-  /** True when a client may renegotiate (RFC 5746 or not). */
+  /** Whether the server allows client-initiated renegotiation, with or without RFC 5746. */
   readonly renegotiates: boolean;
   readonly certificate: {
-    /** Bits of an elliptic curve's or an RSA key. */
+    /** Size of the elliptic curve or RSA key in bits. */
     readonly keyBits: number;
     readonly isRsa: boolean;
-    /** Days from its beginning to its end. */
+    /** Validity period in days. */
     readonly days: number;
-    /** `DNS:…` and `IP Address:…`. */
+    /** Subject alternative names, in the form `DNS:…` or `IP Address:…`. */
     readonly names: readonly string[];
   };
-  /** What a scanner would mark down; empty for the best grade. */
+  /** Weaknesses that a scanner would report. Empty for the top grade. */
   readonly findings: readonly string[];
 }
 
@@ -39,7 +39,7 @@ export async function checkTls(port: number, host = '127.0.0.1'): Promise<TlsRep
     if (await offer({ minVersion: version, maxVersion: version })) accepted.push(version);
   }
   const ciphers: string[] = [];
-  // Names of TLS 1.3 begin with tls_; all of them are good.
+  // Skip the TLS 1.3 ciphers, whose names start with tls_. All of them are secure.
   for (const name of getCiphers().filter((one) => !one.startsWith('tls_'))) {
     const cipher = name.toUpperCase();
     if (await offer({ maxVersion: 'TLSv1.2', ciphers: cipher })) ciphers.push(cipher);
@@ -54,7 +54,10 @@ export async function checkTls(port: number, host = '127.0.0.1'): Promise<TlsRep
   return { ...report, findings: findingsOf(report) };
 }
 
-/** A handshake; undefined when it fails. SECLEVEL=0 lets this side offer what is long broken. */
+/**
+ * Attempts a handshake and returns undefined if it fails. SECLEVEL=0 allows the client to offer obsolete
+ * protocols and ciphers.
+ */
 function handshake(port: number, host: string, offer: Offer): Promise<Handshake | undefined> {
   return new Promise((resolve) => {
     const options = { ...offer, ciphers: `${offer.ciphers ?? 'ALL'}:@SECLEVEL=0` };
@@ -62,7 +65,7 @@ function handshake(port: number, host: string, offer: Offer): Promise<Handshake 
     try {
       socket = connect({ port, host, rejectUnauthorized: false, ...options });
     } catch {
-      // A cipher that this OpenSSL names but cannot offer.
+      // The local OpenSSL lists this cipher but cannot use it.
       return resolve(undefined);
     }
     socket.on('secureConnect', () => {
@@ -110,7 +113,7 @@ function findingsOf(report: Omit<TlsReport, 'findings'>): string[] {
     ...weak.map((one) => `accepts ${one}: no forward secrecy, or no authenticated encryption`),
     ...(renegotiates ? ['lets clients renegotiate'] : []),
     ...(keyBits < (isRsa ? 2048 : 256) ? [`has a key of ${keyBits} bits`] : []),
-    // Browsers refuse longer ones.
+    // Browsers reject certificates with a longer validity period.
     ...(days > 825 ? [`has a certificate for ${Math.round(days)} days`] : []),
     ...(names.some((one) => /^(DNS|IP Address):./.test(one)) ? [] : ['has a certificate without names']),
   ];

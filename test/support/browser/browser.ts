@@ -1,6 +1,6 @@
 /**
- * Headless Chromium for tests of the Web UI, through playwright-core and Debian's own chromium. Every page watches the
- * browser's console and failed loads: a test asks `problems` at its end.
+ * Headless Chromium for Web UI tests, using playwright-core and Debian's chromium package. Each page records
+ * console errors and failed requests in `problems`, which a test checks at the end.
  */
 import { readFileSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -24,30 +24,30 @@ const chromiumFlags = [
 ];
 
 export interface PageOptions {
-  /** Language of the browser; default `en-US`. */
+  /** Browser language. Defaults to `en-US`. */
   readonly locale?: 'en-US' | 'ja-JP';
   readonly colorScheme?: 'light' | 'dark';
-  /** Cookies and storage to begin with, as `context.storageState()` of another page gave them; default none. */
+  /** Initial cookies and storage, from `context.storageState()` of another page. Empty by default. */
   readonly session?: Awaited<ReturnType<BrowserContext['storageState']>>;
-  /** Default 1280 × 800. */
+  /** Defaults to 1280 × 800. */
   readonly viewport?: { readonly width: number; readonly height: number };
 }
 
 export interface TestPage {
   readonly page: Page;
   readonly context: BrowserContext;
-  /** Errors on the browser's console, exceptions of the page and failed loads, in order. */
+  /** Console errors, uncaught exceptions and failed requests, in the order in which they occurred. */
   readonly problems: string[];
 }
 
 const chromiumPath = '/usr/bin/chromium';
 
-/** Starts a browser; close it at the end of the test file. */
+/** Launches a browser. The caller must close it at the end of the test file. */
 export async function openBrowser(executablePath = chromiumPath): Promise<Browser> {
   return chromium.launch({ executablePath, args: chromiumFlags, headless: true });
 }
 
-/** A browser that sees the network of a namespace only. */
+/** Launches a browser inside a network namespace. */
 export async function openBrowserInside({ prefix }: NetworkNamespace): Promise<Browser> {
   const directory = await mkdtemp('/tmp/rybrowser-');
   const program = join(directory, 'chromium');
@@ -57,14 +57,14 @@ export async function openBrowserInside({ prefix }: NetworkNamespace): Promise<B
   return browser;
 }
 
-/** A page in a context of its own (no cookies, no storage), not at any address yet. */
+/** Opens a blank page in a new browser context, which shares no cookies or storage with other pages. */
 export async function openPage(browser: Browser, options: PageOptions = {}): Promise<TestPage> {
   const context = await browser.newContext({
     ignoreHTTPSErrors: true,
     locale: options.locale ?? 'en-US',
     colorScheme: options.colorScheme ?? 'light',
     viewport: options.viewport ?? { width: 1280, height: 800 },
-    // Pictures of a page must not depend on the moment within an animation.
+    // Disable animations, so that screenshots are deterministic.
     reducedMotion: 'reduce',
     ...(options.session ? { storageState: options.session } : {}),
   });
@@ -76,16 +76,16 @@ export async function openPage(browser: Browser, options: PageOptions = {}): Pro
   });
   page.on('requestfailed', (request) => {
     const reason = request.failure()?.errorText ?? '';
-    // The page itself ends its event stream when it goes to another address.
+    // Aborted requests are expected, because the page closes its event stream when it navigates.
     if (reason !== 'net::ERR_ABORTED') problems.push(`load: ${request.url()} ${reason}`);
   });
   return { page, context, problems };
 }
 
-/** Folder for screenshots and other results that people look at after a run; not under version control. */
+/** Directory for screenshots and other artifacts to inspect after a run. It is not under version control. */
 export const outputDir = join(projectRoot, 'test-output');
 
-/** Takes a screenshot into test-output/NAME.png; gives the path. */
+/** Saves a screenshot as test-output/NAME.png and returns its path. */
 export async function screenshot(page: Page, name: string): Promise<string> {
   const path = join(outputDir, `${name}.png`);
   await mkdir(dirname(path), { recursive: true });
@@ -94,11 +94,11 @@ export async function screenshot(page: Page, name: string): Promise<string> {
 }
 
 export interface AxeFinding {
-  /** Rule, as `color-contrast`. */
+  /** Rule ID, such as `color-contrast`. */
   readonly id: string;
   readonly impact: string;
   readonly help: string;
-  /** CSS selectors of the elements found. */
+  /** CSS selectors of the violating elements. */
   readonly targets: readonly string[];
 }
 
@@ -113,12 +113,15 @@ interface AxeResult {
   }>;
 }
 
-/** Rules whose answer depends on colours and widths; all others say the same of every theme and window. */
+/**
+ * axe rules whose result depends on colors and widths. All other rules give the same result for every theme
+ * and viewport.
+ */
 export const axeLooks: readonly string[] = ['color-contrast', 'target-size', 'scrollable-region-focusable'];
 
 /**
- * What axe-core finds on the page with impact `serious` or `critical`, by all its rules or by those that are named. The
- * colours of a terminal's text are the guest's.
+ * Runs axe-core on the page and returns the `serious` and `critical` violations. `rules` restricts the check
+ * to the named rules. Terminal text is excluded because the guest controls its colors.
  */
 export async function accessibilityFindings(page: Page, rules?: readonly string[]): Promise<AxeFinding[]> {
   await page.evaluate(axeSource);
@@ -137,8 +140,8 @@ export async function accessibilityFindings(page: Page, rules?: readonly string[
 }
 
 /**
- * What a canvas holds now, in its own pixels: independent of how large the page shows it and of what lies above. That of a
- * console has no size, and no picture, until the guest's screen has told its own.
+ * Returns the pixels of a canvas at its native resolution, regardless of scaling and overlays. Waits until
+ * the canvas has a size, because a console canvas is empty until the guest's resolution is known.
  */
 export async function canvasPicture(canvas: Locator): Promise<Picture> {
   const picture = () =>
@@ -155,11 +158,14 @@ export async function canvasPicture(canvas: Locator): Promise<Picture> {
   return decodePng(Buffer.from(url.slice(url.indexOf(',') + 1), 'base64'));
 }
 
-/** QEMU's own picture of a guest's screen; `keepAs` also leaves it in test-output/NAME.png. */
+/**
+ * Takes a QEMU screendump of a guest. If `keepAs` is set, also saves it under that name as a PNG in
+ * test-output/.
+ */
 export async function guestPicture(qmpPath: string, keepAs?: string): Promise<Picture> {
   const directory = await mkdtemp('/tmp/rydump-');
   try {
-    // QEMU writes the file, and it runs as a user without rights on the test's folders.
+    // QEMU writes the file as an unprivileged user that cannot access the test's directories.
     await chmod(directory, 0o777);
     const file = join(directory, 'screen.png');
     await screendump(qmpPath, file);
@@ -174,7 +180,7 @@ export async function guestPicture(qmpPath: string, keepAs?: string): Promise<Pi
   }
 }
 
-/** How much of the guest's screen, by QEMU's own screendump, stands in the console's canvas. */
+/** Compares the console canvas with QEMU's screendump of the guest and returns their similarity. */
 export async function canvasLikeness(canvas: Locator, qmpPath: string): Promise<Likeness> {
   const expected = await guestPicture(qmpPath);
   return likeness(expected, await canvasPicture(canvas));

@@ -1,4 +1,7 @@
-/** A container handled by a person in the Web UI, as one of the hands of test/support/containers/container-clients.ts. */
+/**
+ * Implements the container driver interface of test/support/containers/container-clients.ts by operating the
+ * Web UI.
+ */
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
 import type { ContainerHand, Wish } from '../containers/container-clients.ts';
@@ -11,7 +14,10 @@ const textbox = (page: Page, name: string) => page.getByRole('textbox', { name, 
 const number = (page: Page, name: string) => page.getByRole('spinbutton', { name, exact: true });
 const dialog = (page: Page) => page.getByRole('dialog');
 
-/** Walks through the wizard; does not start what is made. `template` as its list calls it. */
+/**
+ * Creates a container in the wizard without starting it. `template` is the option to select in the template
+ * list.
+ */
 async function createInWizard(page: Page, vmid: number, wish: Wish, template: string): Promise<void> {
   const steps: Readonly<Record<string, () => Promise<unknown>>> = {
     General: async () => {
@@ -62,10 +68,10 @@ async function typeInConsole(page: Page, wish: Wish, command: string, answer: Re
   await page.keyboard.type('exit\n');
 }
 
-/** `page` is logged in; `template` is a volume id. */
+/** Creates a driver that uses the Web UI. `page` must be logged in, and `template` is a volume ID. */
 export function browserHand(lab: ContainerLab, page: Page, template: string): ContainerHand {
   const open = (vmid: number, tab: string) => page.goto(`${lab.node.url}/lxc/${vmid}/${tab}`);
-  /** Does something and waits for the task of this type that it starts. */
+  /** Runs `act` and waits for the task of the given type that it starts. */
   const task = async (type: string, act: () => Promise<unknown>) => {
     const tasks = () =>
       lab.admin.get<{ upid: string }[]>(`${lab.node.path}/tasks`, { source: 'all', typefilter: type });
@@ -120,7 +126,7 @@ export function browserHand(lab: ContainerLab, page: Page, template: string): Co
       task('vzrollback', async () => {
         await open(vmid, 'snapshots');
         await page.getByRole('button', { name: `Roll back to ${name}` }).click();
-        // It runs, so that it shall run again is what the dialog proposes.
+        // The container is running, so the dialog preselects starting it after the rollback.
         expect(await dialog(page).getByRole('checkbox').isChecked()).toBe(true);
         await pressInDialog(page, 'Roll back');
       }),

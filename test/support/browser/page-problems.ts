@@ -1,4 +1,7 @@
-/** What a program can see of a page of the Web UI that is wrong, in each language, theme and width. */
+/**
+ * Automated checks for visual and accessibility problems on Web UI pages, across languages, themes and
+ * viewport widths.
+ */
 import type { Page } from 'playwright-core';
 import { crampedTables } from '../../../packages/web/test/cramped-tables.ts';
 import type { PageToSee } from '../../../packages/web/test/pages.ts';
@@ -8,11 +11,14 @@ export interface Variant extends PageOptions {
   readonly name: string;
   readonly locale: 'en-US' | 'ja-JP';
   readonly viewport: { readonly width: number; readonly height: number };
-  /** What axe looks for: the structure of a page once, colors and sizes in each theme and width. */
+  /**
+   * Which axe rules to run. Page structure is checked only once, while colors and sizes are checked for each
+   * theme and width.
+   */
   readonly axe: 'everything' | 'looks' | 'nothing';
 }
 
-/** A page is opened in the first one and then changed to the others. */
+/** Sequence of variants. A page is opened in the first variant and then switched to each of the others. */
 export type Ways = readonly [Variant, ...Variant[]];
 
 const phone = { width: 390, height: 844 };
@@ -30,9 +36,9 @@ const inJapanese: Variant = {
   viewport: phone,
   axe: 'looks',
 };
-/** The two that differ most. */
+/** The two variants that differ the most. */
 export const fewWays: readonly [Ways, Ways] = [[inEnglish], [inJapanese]];
-/** In this order, so that little changes from one to the next. */
+/** All variants, ordered so that little changes from one to the next. */
 export const allWays: Ways = [
   inEnglish,
   {
@@ -47,18 +53,18 @@ export const allWays: Ways = [
 ];
 
 /**
- * Above 0.1 a page counts as jumping (web.dev, Core Web Vitals); half of that is our limit. Not on a phone, where one line
- * that comes late moves as much.
+ * Maximum cumulative layout shift. This is half of the 0.1 threshold of Core Web Vitals (web.dev). It is not
+ * enforced on phones, where a single late line shifts the page by that much.
  */
 const shiftLimit = 0.05;
 
-/** Data of the tests that consists of English words: the same in all languages. */
+/** English test data that is expected to stay untranslated. */
 const data =
   /nothing installed yet|Shop front|Shop and its database|good day|email profile|Apache HTTP Server|QEMU (USB )?Tablet|root@pam|admin@pve|Google Chrome|VirtIO|Linux|Windows|Debian|AMD |Intel/;
 
 /**
- * Resolves when the page has a heading, nothing loads, and nothing has changed for a moment. A page that never rests is taken
- * as it is after 3 s, one that still loads after 60 s.
+ * Waits until the page has a heading, has finished loading and has had no DOM changes for 200 ms. Gives up
+ * after 3 s if the page keeps changing, and after 60 s if it is still loading.
  */
 async function settled(page: Page): Promise<void> {
   await page.locator('h1').first().waitFor({ timeout: 60_000 });
@@ -90,15 +96,15 @@ async function settled(page: Page): Promise<void> {
   })`);
 }
 
-/** Resolves when a page that was only resized or translated has been drawn, with its charts. */
+/** Waits until a page, including its charts, has been redrawn after a resize or language change. */
 async function drawn(page: Page): Promise<void> {
   await page.locator('.ry-skeleton').first().waitFor({ state: 'detached' });
   await page.waitForTimeout(150);
 }
 
 /**
- * Goes to a page as a link does, or by loading the application when it is to be `fresh`. By way of a page that is not
- * there, so that dialogs and input of a page are gone when it comes again. Layout shifts count from here on.
+ * Navigates to a page client-side, or with a full load if `fresh` is set. Client-side navigation goes through
+ * a nonexistent page first, which discards open dialogs and form input. Resets the layout shift counter.
  */
 async function follow(
   page: Page,
@@ -122,7 +128,8 @@ async function follow(
   await heading.waitFor({ timeout: 60_000 });
   await page.evaluate('window.shift = 0');
   if (path === nowhere) return;
-  // It stays until the code of the next page has come, which takes seconds on a busy machine.
+  // The not-found page stays visible until the next page's code has loaded, which takes seconds on a busy
+  // machine.
   const before = await heading.elementHandle();
   await push(page, path);
   await page.waitForFunction((old) => !(old as unknown as { isConnected: boolean }).isConnected, before, {
@@ -135,7 +142,10 @@ const push = (page: Page, path: string) =>
     `history.pushState({}, '', ${JSON.stringify(path)}); dispatchEvent(new PopStateEvent('popstate'))`,
   );
 
-/** Changes window, theme and language of an open page, the language as if it were chosen in another tab. */
+/**
+ * Switches the viewport, theme and language of an open page. The language changes as if it had been selected
+ * in another tab.
+ */
 async function showVariant(page: Page, { locale, colorScheme = 'light', viewport }: Variant): Promise<void> {
   await page.setViewportSize(viewport);
   await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
@@ -150,7 +160,10 @@ async function showVariant(page: Page, { locale, colorScheme = 'light', viewport
   await page.locator(`html[lang=${language}]`).waitFor({ state: 'attached', timeout: 60_000 });
 }
 
-/** Goes to a page and looks at it. What keeps it from that is a fault of this page alone: the next one is loaded anew. */
+/**
+ * Navigates to a page and inspects it. An error is reported as a fault of this page only, and `isLost` tells
+ * the caller to do a full load for the next page.
+ */
 export async function visit(
   page: Page,
   url: string,
@@ -168,7 +181,10 @@ export async function visit(
 
 const firstLines = (error: unknown): string => String(error).split('\n').slice(0, 4).join(' ');
 
-/** Does what belongs to a page that was just opened, takes its pictures and says what is wrong with it. */
+/**
+ * Runs the actions of a page that was just opened, takes a screenshot of each variant and returns the faults
+ * found.
+ */
 export async function look(page: Page, one: PageToSee, as: Ways): Promise<string[]> {
   const faults: string[] = [];
   try {
@@ -201,7 +217,10 @@ const visibleLines = async (page: Page): Promise<string[]> =>
     .split('\n')
     .map((line) => line.trim());
 
-/** Texts of the page and for screen readers, without names, code, logs and what a guest shows. */
+/**
+ * Script that collects the visible text and screen reader labels of the page. It skips identifiers, code,
+ * logs and guest console output.
+ */
 const visibleText = `[...document.querySelectorAll('body *')].flatMap((element) =>
   element.closest('.ry-id, code, pre, option, textarea, .xterm, .ry-log, span[lang], script, style') || !element.checkVisibility()
     ? []
@@ -224,7 +243,8 @@ async function faultsOf(page: Page, variant: Variant, english: ReadonlySet<strin
   const lines = await visibleLines(page);
   if (variant.locale === 'ja-JP' && !lines.some((line) => /[\u3040-\u30ff\u4e00-\u9fff]/.test(line)))
     faults.push('no Japanese text');
-  // A key that has no text shows itself: `wizard.next`. Names of files and hosts have other endings.
+  // A missing translation shows up as its key, such as `wizard.next`. The pattern lists the key prefixes so
+  // that file and host names do not match.
   for (const line of lines) {
     if (
       /^(?:action|agent|cloudinit|column|container|content|disk|error|guest|hardware|newct|oci|snapshot|state|summary|tab|templates|wizard)\.[a-zA-Z]+$/.test(

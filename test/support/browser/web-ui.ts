@@ -1,4 +1,4 @@
-/** Steps that a person takes in the Web UI, by what they see: labels and roles, in English. */
+/** User actions in the web UI. Elements are located by their roles and English labels. */
 
 import type { Locator, Page } from 'playwright-core';
 import { expect } from 'vitest';
@@ -7,7 +7,7 @@ import { waitFor } from '../node/wait.ts';
 import type { Likeness } from '../vm/png.ts';
 import { canvasLikeness } from './browser.ts';
 
-/** Logs in as admin@pve; the page is at the datacenter's summary then. */
+/** Logs in as admin@pve and waits for the datacenter summary page. */
 export async function logInByForm(page: Page, node: Pick<TestNode, 'url' | 'adminPassword'>): Promise<void> {
   await page.goto(node.url);
   await page.locator('#user').fill('admin');
@@ -17,7 +17,7 @@ export async function logInByForm(page: Page, node: Pick<TestNode, 'url' | 'admi
   await page.waitForURL('**/datacenter/**');
 }
 
-/** Uploads a file in the dialog that is open; resolves when the file is stored and the dialog gone. */
+/** Uploads a file through the open dialog. Resolves once the file is stored and the dialog has closed. */
 export async function uploadInDialog(page: Page, file: string, sha256?: string): Promise<void> {
   const dialog = page.getByRole('dialog', { name: 'Upload file' });
   await dialog.getByTestId('upload-file').setInputFiles(file);
@@ -29,7 +29,10 @@ export async function uploadInDialog(page: Page, file: string, sha256?: string):
   await dialog.waitFor({ state: 'detached', timeout: 120_000 });
 }
 
-/** Presses a dialog's button and waits until the dialog is gone: a refused change stays open and fails here. */
+/**
+ * Clicks a dialog button and waits for the dialog to close. Throws if the dialog stays open, as it does when
+ * the change is rejected.
+ */
 export async function pressInDialog(page: Page, name: string): Promise<void> {
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name, exact: true }).click();
@@ -38,13 +41,13 @@ export async function pressInDialog(page: Page, name: string): Promise<void> {
   });
 }
 
-/** Opens a menu by its button and takes the item whose text begins so. */
+/** Opens a menu and clicks the item whose text starts with `item`. */
 export async function chooseInMenu(page: Page, menu: string, item: string): Promise<void> {
   await page.getByRole('button', { name: menu, exact: true }).click();
   await page.getByRole('menuitem', { name: new RegExp(`^${item}`) }).click();
 }
 
-/** The canvas of the console that is open, once connected. */
+/** Waits for the open console to connect and returns its canvas. */
 export async function connectedScreen(page: Page): Promise<Locator> {
   await page.getByRole('status').filter({ hasText: 'Connected' }).waitFor({ timeout: 30_000 });
   const canvas = page.getByTestId('vnc-screen').locator('canvas').first();
@@ -52,7 +55,10 @@ export async function connectedScreen(page: Page): Promise<Locator> {
   return canvas;
 }
 
-/** Waits until the console shows what QEMU itself shows; the last likeness stands in the error when it never does. */
+/**
+ * Waits until the console matches QEMU's screendump. On timeout, the error includes the last similarity
+ * measured.
+ */
 export async function expectSameScreen(canvas: Locator, qmpPath: string): Promise<Likeness> {
   let last: Likeness | undefined;
   const same = await waitFor(
@@ -70,7 +76,7 @@ export async function expectSameScreen(canvas: Locator, qmpPath: string): Promis
   return same;
 }
 
-/** Text that a terminal of the page shows, without the blanks that fill its lines. */
+/** Returns the text of the terminal on the page, with trailing spaces trimmed from each line. */
 export async function terminalText(page: Page): Promise<string> {
   const lines = await page.locator('.xterm-rows > div').allTextContents();
   return lines.map((line) => line.replaceAll('\u00a0', ' ').trimEnd()).join('\n');

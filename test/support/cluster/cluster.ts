@@ -1,4 +1,4 @@
-/** Nodes of one cluster on this machine, each with an address of its own on loopback and a data folder of its own. */
+/** Runs several cluster nodes on this machine, each with its own loopback address and data directory. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { readPidFile } from '../../../packages/server/src/host/process/pidfile.t
 import { signalProcess, waitForExit } from '../../../packages/server/src/host/process/terminate.ts';
 import { projectRoot } from '../node/node.ts';
 
-/** Any free part of 127.0.0.0/8: files of tests run at the same time. */
+/** Picks a random subnet of 127.0.0.0/8, because test files run in parallel. */
 const network = () => `127.${100 + Math.floor(Math.random() * 100)}.${Math.floor(Math.random() * 250)}`;
 
 export class ClusterNode {
@@ -15,17 +15,17 @@ export class ClusterNode {
     readonly name: string,
     readonly address: string,
     readonly data: string,
-    /** Whose `./ryokan` it runs. */
+    /** Checkout whose `./ryokan` this node runs. */
     public checkout = projectRoot,
   ) {}
 
-  /** `more`: options of `./ryokan up` that it keeps for later starts. */
+  /** Starts the node. `more` holds extra options for `./ryokan up`, which persists them for later starts. */
   async up(...more: string[]): Promise<void> {
     const args = ['--listen', this.address, '--port', '8006', '--node', this.name, '--detach', ...more];
     await run(join(this.checkout, 'ryokan'), ['up', '--data', this.data, ...args], { timeout: 600_000 });
   }
 
-  /** Runs the command line client on this node. */
+  /** Runs the CLI against this node and returns its stdout. */
   async cli(...args: string[]): Promise<string> {
     const env = { ...process.env, RYOKAN_DATA: this.data };
     return (await run(join(this.checkout, 'ryokan'), args, { env, timeout: 120_000 })).stdout;
@@ -35,7 +35,7 @@ export class ClusterNode {
     return JSON.parse(await this.cli('pvesh', 'get', path, '--output-format', 'json')) as T;
   }
 
-  /** Ends a process of this node at once: `daemon` (its gateway goes with it) or `etcd`. */
+  /** Kills the node's `daemon` or `etcd` process with SIGKILL. The gateway exits together with the daemon. */
   async kill(name: 'daemon' | 'etcd'): Promise<void> {
     const process = readPidFile(join(this.data, 'run', `${name}.pid`));
     if (!process) return;
@@ -63,7 +63,7 @@ export function clusterNodes(count: number): ClusterNode[] {
   );
 }
 
-/** Joins `node` to the cluster of `member`, as a person would with the token that it prints. */
+/** Joins `node` to the cluster of `member` with `pvecm token` and `pvecm add`, as an administrator would. */
 export async function joinCluster(node: ClusterNode, member: ClusterNode): Promise<void> {
   const made = JSON.parse(await member.cli('pvecm', 'token', '--output-format', 'json')) as {
     readonly token: string;

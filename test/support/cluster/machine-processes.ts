@@ -1,4 +1,4 @@
-/** The processes of one node of ./ryokan lab, as the host numbers them. */
+/** Returns the host PIDs of all processes of one `./ryokan lab` node. */
 import { readdirSync, readlinkSync } from 'node:fs';
 import type { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 
@@ -10,7 +10,7 @@ export function processesOf(machine: Machine): number[] {
     .filter((pid) => pid > 0 && spaceOf(pid) === space);
 }
 
-/** Name of its process namespace; undefined for one that has ended. */
+/** Returns the PID namespace of a process, or undefined if the process has exited. */
 function spaceOf(pid: number): string | undefined {
   try {
     return readlinkSync(`/proc/${pid}/ns/pid`);

@@ -1,22 +1,22 @@
-/**
- * Runs store-writer.ts as processes of its own, bundled once for all tests of a file.
- */
+/** Runs store-writer.ts in child processes. The program is bundled once per test file. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-/** Inside the repository, so that the bundle finds node_modules. */
+/**
+ * Output directory for the bundle. It is inside the repository so that the bundle can resolve node_modules.
+ */
 const outputs = fileURLToPath(new URL('../../../test-output/', import.meta.url));
 
 export interface Writer {
   readonly pid: number;
-  /** The last number that was acknowledged; 0 before the first. */
+  /** Returns the number of the last acknowledged commit, or 0 if there is none yet. */
   readonly acknowledged: () => number;
-  /** Resolves when this number was acknowledged. */
+  /** Resolves once the commit with this number has been acknowledged. */
   reached(number: number): Promise<void>;
-  /** SIGKILL; resolves when the process has ended and all it printed has been read. */
+  /** Sends SIGKILL. Resolves once the process has exited and all of its output has been read. */
   kill(): Promise<void>;
 }
 

@@ -1,6 +1,4 @@
-/**
- * Starts real etcd members for tests, on free ports of the loopback address.
- */
+/** Starts real etcd members for tests, on free loopback ports. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -12,9 +10,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 export interface EtcdMember {
   readonly endpoint: string;
   readonly pid: () => number;
-  /** SIGKILL, and waits for the end. */
+  /** Sends SIGKILL and waits for the process to exit. */
   kill(): Promise<void>;
-  /** Starts it again on its data. */
+  /** Restarts the member with its existing data directory. */
   restart(): Promise<void>;
   signal(name: NodeJS.Signals): void;
 }
@@ -31,7 +29,7 @@ export interface EtcdTlsFiles {
   readonly key: string;
 }
 
-/** The reason why these tests cannot run here. */
+/** Returns the reason to skip the etcd tests, or undefined if etcd is installed. */
 export function etcdMissing(): string | undefined {
   const found = spawnSync('etcd', ['--version']);
   return found.error ? 'etcd is not installed (Debian package etcd-server)' : undefined;
@@ -119,7 +117,7 @@ class Member implements EtcdMember {
     this.#process?.kill(name);
   }
 
-  /** `wait`: until it is healthy, which needs a majority. */
+  /** Starts the member. If `wait` is true, waits until the member is healthy, which requires a quorum. */
   async restart(wait = true): Promise<void> {
     const child = spawn('etcd', this.#args, {
       stdio: ['ignore', 'ignore', 'pipe'],

@@ -1,4 +1,4 @@
-/** Nodes' configuration stores in one cluster: each has a `config.db` of its own. */
+/** Opens config stores for the nodes of a test cluster. Each node has its own `config.db`. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,11 +6,11 @@ import { type NodeStore, openConfigStore } from '../../../packages/server/src/co
 import type { EtcdOptions } from '../../../packages/server/src/config-store/etcd/store.ts';
 
 export interface ClusterNodeOptions extends EtcdOptions {
-  /** What the node did before it founded or joined the cluster. */
+  /** Runs on the standalone store before the node creates or joins the cluster. */
   readonly before?: (store: NodeStore) => Promise<unknown>;
 }
 
-/** The first node founds the cluster, the others join it. */
+/** Opens a node's store. The first node creates the cluster and later nodes join it. */
 export async function openClusterNode(wanted: ClusterNodeOptions): Promise<NodeStore> {
   const { endpoints, prefix, tls, before, ...options } = wanted;
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-node-'));

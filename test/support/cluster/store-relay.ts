@@ -1,19 +1,17 @@
-/**
- * A TCP relay between a store and etcd that can fail in the ways of a network.
- */
+/** A TCP relay between a store and etcd that simulates network failures. */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 export interface FaultyRelay {
-  /** URL to use in place of the target's. */
+  /** URL to connect to instead of the target's URL. */
   readonly endpoint: string;
-  /** Ends all connections; new ones are ended at once until `restore`. */
+  /** Closes all connections and drops new ones until `restore` is called. */
   cut(): void;
-  /** Relays again, to another target if one is given. */
+  /** Resumes relaying, to a different target if one is given. */
   restore(target?: string): void;
-  /** The next answer to a request whose text contains `part` is lost together with its connection. */
+  /** Drops the response to the next request that contains `part` and closes its connection. */
   loseAnswerTo(part: string): void;
-  /** How many answers were lost. */
+  /** Returns the number of dropped responses. */
   readonly lost: () => number;
   close(): void;
 }

@@ -1,7 +1,8 @@
 /**
- * A process that writes to a SQLite store until it is killed: `node writer.mjs <file> <name>`. Each transaction sets
- * `<name>/0` … `<name>/3` to the next number, with some text to make pages of it, and prints the number once it is
- * acknowledged.
+ * Writes to a SQLite store until it is killed. Usage: `node writer.mjs <file> <name>`.
+ *
+ * Each transaction sets `<name>/0` through `<name>/3` to the next number, with padding so that the write
+ * spans database pages. The number is printed once the commit is acknowledged.
  */
 import { writeSync } from 'node:fs';
 import { openSqliteStore } from '../../../packages/server/src/config-store/sqlite/store.ts';
@@ -19,6 +20,6 @@ for (;;) {
     paths.map((path) => ({ path, text })),
     { author: name },
   );
-  // One system call, so that the parent gets whole lines.
+  // Use a single system call so that the parent receives whole lines.
   writeSync(1, `${number}\n`);
 }

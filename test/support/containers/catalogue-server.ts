@@ -1,4 +1,4 @@
-/** A web server inside a node's network namespace that offers one container template by a signed catalogue. */
+/** Web server in a node's network namespace that serves one container template through a signed catalog. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -12,12 +12,12 @@ const port = 8099;
 
 export interface CatalogueServer {
   readonly url: string;
-  /** File with the key that signs it. */
+  /** Path of the keyring with the catalog's signing key. */
   readonly keyring: string;
   stop(): Promise<void>;
 }
 
-/** Offers the file `template` as the package `busybox` in the section `system`. */
+/** Serves the file `template` as the package `busybox` in the section `system`. */
 export async function startCatalogue(
   namespace: NetworkNamespace,
   template: string,

@@ -1,6 +1,7 @@
 /**
- * One container handled by different clients, for a story that is the same for all of them: what each does for "create",
- * "snapshot" and so on. The browser's hand stands in test/support/browser/container-browser.ts.
+ * Drivers that perform container operations (create, snapshot and so on) through different clients, so that
+ * one test scenario can run against each client. The browser driver is in
+ * test/support/browser/container-browser.ts.
  */
 import { join } from 'node:path';
 import { projectRoot } from '../node/node.ts';
@@ -9,32 +10,35 @@ import { openTerminal, type ProxyAnswer, type Terminal } from '../vm/console-cli
 import type { ContainerLab } from './containers.ts';
 
 export interface Wish {
-  /** Storage of the root file system. */
+  /** Storage for the root file system. */
   readonly storage: string;
-  /** GiB. */
+  /** Size of the root file system in GiB. */
   readonly size: number;
   readonly hostname: string;
-  /** Root's. */
+  /** Root password. */
   readonly password: string;
 }
 
-/** Every step resolves when its task has ended well. */
+/** Container operations of one client. Each operation resolves when its task has succeeded. */
 export interface ContainerHand {
   create(vmid: number, wish: Wish): Promise<void>;
   start(vmid: number): Promise<void>;
   stop(vmid: number): Promise<void>;
-  /** Runs a shell command as root inside, where this client reaches a shell; waits for `answer` in its output. */
+  /**
+   * Runs a shell command as root in the container, using the shell access that this client offers. Waits
+   * until the output matches `expected`.
+   */
   command(vmid: number, wish: Wish, command: string, answer: RegExp): Promise<void>;
-  /** Text that says why the container cannot have a snapshot. */
+  /** Returns the error message that explains why the container does not support snapshots. */
   whyNoSnapshot(vmid: number): Promise<string>;
-  /** Of the root file system; the old volume goes. */
+  /** Moves the root file system to `storage` and deletes the old volume. */
   move(vmid: number, storage: string): Promise<void>;
   snapshot(vmid: number, name: string): Promise<void>;
-  /** The container runs afterwards. */
+  /** Rolls back to a snapshot and starts the container. */
   rollback(vmid: number, name: string): Promise<void>;
-  /** A full clone. */
+  /** Creates a full clone. */
   clone(vmid: number, newid: number, hostname: string, storage: string): Promise<void>;
-  /** Root file system, by 1 GiB. */
+  /** Grows the root file system by 1 GiB. */
   grow(vmid: number): Promise<void>;
   remove(vmid: number): Promise<void>;
 }
@@ -49,7 +53,7 @@ const createParams = (wish: Wish, template: string) => ({
   net0: 'name=eth0,bridge=vmbr0,ip=dhcp',
 });
 
-/** What a command that has to be refused says. */
+/** Returns the error message of a call that is expected to fail. Throws if the call succeeds. */
 async function refusal(call: Promise<unknown>): Promise<string> {
   return call.then(
     (answer) => {
@@ -59,7 +63,7 @@ async function refusal(call: Promise<unknown>): Promise<string> {
   );
 }
 
-/** Logs in as root on a container's terminal and runs a command there. */
+/** Logs in as root on a container's terminal and runs a command. */
 async function typeInto(terminal: Terminal, wish: Wish, command: string, answer: RegExp): Promise<void> {
   terminal.type('\n');
   const login = await terminal.shows(/login: /, 60);
@@ -73,7 +77,7 @@ async function typeInto(terminal: Terminal, wish: Wish, command: string, answer:
   terminal.close();
 }
 
-/** The command line on the node, as root. */
+/** Creates a driver that runs `pct` as root on the node. */
 export function pctHand({ node }: ContainerLab, template: string): ContainerHand {
   const pct = async (...args: (string | number)[]) => {
     await node.cliWith({ timeout: 300_000 }, 'pct', ...args.map(String));
@@ -87,7 +91,7 @@ export function pctHand({ node }: ContainerLab, template: string): ContainerHand
     start: (vmid) => pct('start', vmid),
     stop: (vmid) => pct('stop', vmid),
     command: async (vmid, _wish, command, answer) => {
-      // LXC's own sockets are in the network namespace of the node.
+      // Run `pct` in the node's network namespace, where LXC's sockets are.
       const client = ['env', `RYOKAN_DATA=${node.dataDir}`, join(projectRoot, 'ryokan'), 'pct'];
       const [program = '', ...words] = [...client, 'exec', String(vmid), '--', 'sh', '-c', command];
       const output = await node.namespace.run(program, ...words);
@@ -104,7 +108,7 @@ export function pctHand({ node }: ContainerLab, template: string): ContainerHand
   };
 }
 
-/** REST with ticket and CSRF token, and the WebSocket of a terminal. */
+/** Creates a driver that uses the REST API with a ticket and CSRF token, and the terminal WebSocket. */
 export function restHand(lab: ContainerLab, template: string): ContainerHand {
   const task = async (verb: 'POST' | 'PUT' | 'DELETE', path: string, params = {}) => {
     await lab.admin.run(verb, path, params, 240);
@@ -127,7 +131,10 @@ export function restHand(lab: ContainerLab, template: string): ContainerHand {
   };
 }
 
-/** proxmoxer; it has no WebSocket of its own, so the test opens the one that it has asked for. */
+/**
+ * Creates a driver that uses proxmoxer. It has no WebSocket support, so the test connects to the terminal
+ * that proxmoxer requested.
+ */
 export function proxmoxerHand(lab: ContainerLab, template: string): ContainerHand {
   const ask = <T>(vmid: number, step: string, facts: object = {}) =>
     askProxmoxer<T>(lab.node, 'container_step', { vmid, step, ...facts });

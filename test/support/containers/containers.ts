@@ -1,4 +1,4 @@
-/** A node with a busybox template, and what tests do with its containers. */
+/** Test fixture for containers: a node with a busybox template, and helpers to operate its containers. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -51,25 +51,28 @@ export class ContainerLab {
     return this.admin.get(this.path(vmid, '/status/current'));
   }
 
-  /** Process id of LXC's monitor of a running container. */
+  /** Returns the PID of the LXC monitor of a running container. */
   async monitor(vmid: number): Promise<number> {
     return Number.parseInt(await readFile(join(this.node.dataDir, `run/lxc/${vmid}.pid`), 'utf8'), 10);
   }
 
-  /** Runs a program where the node runs: LXC's sockets belong to its network namespace. */
+  /** Runs a program in the node's network namespace, where LXC's sockets are. */
   async run(program: string, ...args: string[]): Promise<string> {
     return this.ownNetwork
       ? this.node.namespace.run(program, ...args)
       : (await run(program, args, { timeout: 30_000 })).stdout;
   }
 
-  /** Runs a shell command in a container; its output. */
+  /** Runs a shell command in a container and returns its output. */
   async inside(vmid: number, command: string): Promise<string> {
     const name = ['--name', String(vmid), '--lxcpath', join(this.node.dataDir, 'run/lxc')];
     return (await this.run('lxc-attach', ...name, '--clear-env', '--', '/bin/sh', '-c', command)).trim();
   }
 
-  /** What a container that does not run has left behind: nothing, else this says what. */
+  /**
+   * Lists the loop devices, network links, mounts and cgroups that a stopped container has leaked. The list
+   * should be empty.
+   */
   async leftovers(vmid: number): Promise<string[]> {
     const { node } = this;
     const loops = (await run('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE'])).stdout.split(
@@ -89,7 +92,10 @@ export class ContainerLab {
     ];
   }
 
-  /** Resolves when a container whose monitor was killed is cleaned up after; the daemon notices that some seconds later. */
+  /**
+   * Waits until the daemon has cleaned up a container whose monitor was killed. The daemon takes a few
+   * seconds to notice.
+   */
   async cleanedUp(vmid: number): Promise<void> {
     let left: string[] = [];
     const look = async () => {
@@ -99,7 +105,10 @@ export class ContainerLab {
     await waitFor(look, { timeout: 60, what: () => `nothing left of it; now: ${left.join(', ')}` });
   }
 
-  /** Removes all containers and stops the node. An lxcfs that it has started serves other nodes of the machine too. */
+  /**
+   * Removes all containers and stops the node. An lxcfs that the node started keeps running, because other
+   * nodes on this machine also use it.
+   */
   async close(): Promise<void> {
     for (const { vmid } of await this.admin.get<{ vmid: number }[]>(`${this.node.path}/lxc`)) {
       const removed = this.admin.run('DELETE', this.path(vmid), { force: 1 });
@@ -109,15 +118,19 @@ export class ContainerLab {
     await rm(this.folder, { recursive: true, force: true });
   }
 
-  /** A folder for what containers get of the machine: nothing below the node's own data may be mounted. */
+  /**
+   * Host directory for bind mounts. It is outside the node's data directory, which must not be mounted into
+   * containers.
+   */
   get folder(): string {
     return `${this.node.dataDir}-shared`;
   }
 }
 
 /**
- * `name` has to be one that no other test's node has: control groups of containers carry it. Without `natBridge` the node
- * shares the network of the machine; only then it has control groups, since `ip netns exec` hides them.
+ * Starts a node for container tests. `name` must be unique across tests, because it is part of the
+ * containers' cgroup names. Without `natBridge`, the node shares the network of this machine. Only then can
+ * it use cgroups, because `ip netns exec` hides them.
  */
 export async function openContainerLab(
   name: string,
@@ -133,8 +146,9 @@ export async function openContainerLab(
 }
 
 /**
- * A btrfs file system on a loop device, on which volumes have snapshots. Mount it before the lab is opened, since a node
- * with a network of its own sees no mounts made later; remove it after the lab was closed. `size` as truncate(1) takes it.
+ * Mounts a btrfs file system on a loop device, for tests that need volume snapshots. Call this before opening
+ * the lab, because a node with its own network namespace does not see later mounts. Remove it after closing
+ * the lab. `size` uses the syntax of truncate(1).
  */
 export async function mountBtrfs(
   size = '1500M',

@@ -1,8 +1,11 @@
-/** Trees of files as text, for golden files. */
+/** Represents file trees as text, for golden files. */
 import { lstat, mkdir, readdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-/** Makes what `tree` says below `root`: text by path, `-> target` for a link, a path with `/` at its end for a folder. */
+/**
+ * Creates files below `root` from a map of path to content. A value of `-> target` creates a symlink, and a
+ * path ending in `/` creates a directory.
+ */
 export async function makeTree(root: string, tree: Readonly<Record<string, string>>): Promise<void> {
   for (const [path, text] of Object.entries(tree)) {
     const place = join(root, path);
@@ -13,7 +16,10 @@ export async function makeTree(root: string, tree: Readonly<Record<string, strin
   }
 }
 
-/** What stands below `root`, by path; folders only when they are empty. `base` is taken off owners. */
+/**
+ * Returns a description of each file and symlink below `root`, keyed by path. Directories are not listed.
+ * `base` is subtracted from UIDs and GIDs.
+ */
 export async function readTree(root: string, base = 0): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   const walk = async (path: string): Promise<void> => {
@@ -34,7 +40,7 @@ export async function readTree(root: string, base = 0): Promise<Map<string, stri
   return found;
 }
 
-/** What is new or another in `after`, and what is gone, as text. */
+/** Returns a text listing of the entries that were added, changed or removed between `before` and `after`. */
 export function treeChanges(before: ReadonlyMap<string, string>, after: ReadonlyMap<string, string>): string {
   const paths = [...new Set([...before.keys(), ...after.keys()])].sort();
   return paths

@@ -1,23 +1,23 @@
-/** tar archives with entries that tar itself would not write. */
+/** Builds tar archives with malicious or malformed entries that tar itself would not write. */
 
 export interface TarEntry {
   readonly name: string;
-  /** ustar's typeflag: 0 file, 1 hard link, 2 symbolic link, 3 and 4 devices, 5 folder, 6 FIFO, x pax header. */
+  /** ustar typeflag: 0 file, 1 hard link, 2 symlink, 3 and 4 devices, 5 directory, 6 FIFO, x pax header. */
   readonly type?: '0' | '1' | '2' | '3' | '4' | '5' | '6' | 'x';
   readonly content?: string;
-  /** Where a link points. */
+  /** Link target. */
   readonly target?: string;
   readonly mode?: number;
   readonly uid?: number;
-  /** Overrides the length of the content in the header. */
+  /** Overrides the content length in the header. */
   readonly size?: number;
-  /** Major and minor number. */
+  /** Major and minor device numbers. */
   readonly device?: readonly [number, number];
 }
 
 const block = 512;
 
-/** A header of POSIX.1-1988 (ustar) and the content, in whole blocks. */
+/** Encodes an entry as a POSIX.1-1988 (ustar) header followed by its content, padded to whole blocks. */
 export function tarEntry(entry: TarEntry): Buffer {
   const { name, type = '0', content = '', target = '', mode = 0o644, uid = 0, device = [0, 0] } = entry;
   const data = Buffer.from(content);
@@ -44,6 +44,6 @@ export function tarEntry(entry: TarEntry): Buffer {
   return Buffer.concat([header, data], block + Math.ceil(data.length / block) * block);
 }
 
-/** A whole archive. */
+/** Builds a complete archive, including the end-of-archive blocks. */
 export const tarOf = (entries: readonly TarEntry[]): Buffer =>
   Buffer.concat([...entries.map(tarEntry), Buffer.alloc(2 * block)]);

@@ -1,4 +1,6 @@
-/** A registry of the OCI distribution specification, read-only: it serves the images of an OCI layout. */
+/**
+ * Read-only registry that serves the images of an OCI layout according to the OCI distribution specification.
+ */
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -11,12 +13,14 @@ interface Descriptor {
 }
 
 export interface Registry {
-  /** `127.0.0.1:<port>` */
+  /** Address in the form `127.0.0.1:<port>`. */
   readonly host: string;
   stop(): void;
 }
 
-/** Serves the layout at `folder` as the repository `name`, each image under the tag that the layout has for it. */
+/**
+ * Serves the layout in `folder` as the repository `name`. Each image keeps the tag that it has in the layout.
+ */
 export async function startRegistry(folder: string, name: string): Promise<Registry> {
   const { manifests } = JSON.parse(readFileSync(join(folder, 'index.json'), 'utf8')) as {
     manifests: Descriptor[];

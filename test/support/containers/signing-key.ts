@@ -1,4 +1,4 @@
-/** An OpenPGP key of a test's own, to sign indexes with. */
+/** A throwaway OpenPGP key for signing indexes in tests. */
 import { mkdir } from 'node:fs/promises';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 
@@ -9,12 +9,12 @@ export interface SigningKey {
   export(output: string): Promise<void>;
 }
 
-/** Makes a key without a passphrase; `home` is a folder for gpg that must not be there yet. */
+/** Generates a key without a passphrase. `home` is the gpg home directory and must not exist yet. */
 export async function makeSigningKey(home: string): Promise<SigningKey> {
   await mkdir(home, { mode: 0o700 });
   const gpg = async (...args: string[]) => {
     await run('gpg', ['--homedir', home, '--batch', '--yes', ...args]);
-    // Its agent would stay otherwise.
+    // Stop gpg-agent, which would otherwise keep running.
     await run('gpgconf', ['--homedir', home, '--kill', 'all']);
   };
   await gpg('--passphrase', '', '--quick-generate-key', 'test@example.com', 'ed25519', 'sign');

@@ -1,7 +1,8 @@
 /**
- * A disk with an ext4 file system for the tiny guest and a real guest agent on it, with the libraries that it needs. In
- * the guest's shell: `mount /dev/sda /disk && sh /disk/start`. The agent speaks on the second serial port, after the one of the shell (`agent:
- * enabled=1,type=isa`), freezes /disk, and does not come back from freezing while /tmp/hang exists.
+ * Builds an ext4 disk for the tiny test guest that contains a real guest agent and its libraries. To start
+ * the agent, run `mount /dev/sda /disk && sh /disk/start` in the guest. The agent uses the second serial port
+ * (`agent: enabled=1,type=isa`), because the shell uses the first. It freezes /disk, and a freeze request
+ * hangs as long as /tmp/hang exists.
  */
 import { chmod, copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,7 +12,10 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 const program = '/usr/sbin/qemu-ga';
 const loader = 'ld-linux-x86-64.so.2';
 
-/** From memory, as its own files could not be read for the first time while the disk is frozen. */
+/**
+ * The agent runs from a copy in memory, because reading its files for the first time would block while the
+ * disk is frozen.
+ */
 const start = `cp -r /disk/agent /tmp/agent
 mkdir -p /var/run
 /tmp/agent/${loader} --library-path /tmp/agent /tmp/agent/qemu-ga -d -m isa-serial -p /dev/ttyS1 \\
@@ -22,7 +26,7 @@ while [ "$1" = freeze ] && [ -e /tmp/hang ]; do sleep 1; done
 exit 0
 `;
 
-/** Writes the raw image `path`, of 64 MiB. */
+/** Writes a 64 MiB raw image to `path`. */
 export async function writeAgentDisk(path: string): Promise<void> {
   const tree = await mkdtemp(join(tmpdir(), 'agent-disk-'));
   try {

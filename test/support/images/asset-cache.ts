@@ -1,33 +1,34 @@
 /**
- * Cache for test assets that take long to make (disk images, ISO images). It lies outside the repository, so that a
- * clean clone on the same machine finds what an earlier run made. One directory an asset version; the name carries a
- * hash of everything the result depends on, so a changed builder never meets an old result.
+ * Cache for test assets that are slow to build, such as disk and ISO images. It is stored outside the
+ * repository, so that a fresh clone on the same machine can reuse it. Each asset version has its own
+ * directory. The directory name includes a hash of all build inputs, so a changed builder never gets a stale
+ * result.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { access, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Directory of all cached test assets: RYOKAN_TEST_CACHE, or /var/cache/ryokan-test. */
+/** Returns the cache directory: `RYOKAN_TEST_CACHE`, or /var/cache/ryokan-test by default. */
 export function testCacheDir(): string {
   return process.env.RYOKAN_TEST_CACHE ?? '/var/cache/ryokan-test';
 }
 
 export interface AssetRecipe {
-  /** Short name, also the start of the directory's name: `installer-iso`. */
+  /** Short name such as `installer-iso`, used as the prefix of the directory name. */
   readonly name: string;
   /**
-   * All that the result depends on, as JSON: package versions, scripts that go into it, and `revision`, a number to
-   * raise when the builder's code changes what it makes.
+   * JSON-serializable build inputs that form the cache key, such as package versions and embedded scripts.
+   * Increment `revision` when a change to the builder affects its output.
    */
   readonly inputs: { readonly revision: number; readonly [name: string]: unknown };
-  /** Puts the finished files into `directory`; whatever else it leaves there stays in the cache. */
+  /** Writes the asset files to `directory`. Any other files left there are cached as well. */
   readonly build: (directory: string) => Promise<void>;
 }
 
 /**
- * Directory with the files of an asset; builds it when the cache has no such version. Two processes that build at the
- * same time both finish: the first rename wins, the other's result is dropped (they are equal by their inputs).
+ * Returns the directory of an asset, building it on a cache miss. Concurrent builds are safe: the first
+ * rename wins, and the other process discards its equivalent result.
  */
 export async function cachedAsset(cacheDir: string, recipe: AssetRecipe): Promise<string> {
   const key = createHash('sha256').update(JSON.stringify(recipe.inputs)).digest('hex').slice(0, 16);
@@ -47,7 +48,7 @@ export async function cachedAsset(cacheDir: string, recipe: AssetRecipe): Promis
   return finished;
 }
 
-/** Older versions of the same asset; each is hundreds of megabytes and no checkout asks for it again. */
+/** Removes older versions of an asset. Each takes hundreds of megabytes and will not be needed again. */
 async function removeOlder(cacheDir: string, name: string, keep: string): Promise<void> {
   const version = new RegExp(`^${name}-[0-9a-f]{16}$`);
   for (const entry of await readdir(cacheDir)) {
@@ -62,7 +63,7 @@ export async function exists(path: string): Promise<boolean> {
   );
 }
 
-/** SHA-256 of a file, lower-case hexadecimal. */
+/** Returns the SHA-256 of a file as lowercase hex. */
 export async function sha256File(path: string): Promise<string> {
   const hash = createHash('sha256');
   for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);

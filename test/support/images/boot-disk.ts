@@ -1,9 +1,11 @@
 /**
- * Disk images with an MBR that boot by themselves under SeaBIOS (syslinux) and OVMF (GRUB), made without loop devices,
- * device-mapper or mounts: syslinux and mtools write into a FAT file system inside an ordinary file.
+ * Builds MBR disk images that boot under SeaBIOS (syslinux) and OVMF (GRUB). No loop devices, device-mapper
+ * or mounts are needed, because syslinux and mtools write to a FAT file system in a regular file.
  *
- * Layout: sector 0 boot code and partition table; partition 1 FAT with kernel, initrd and boot loaders, from 1 MiB;
- * partition 2, if any, a ready-made root file system.
+ * Layout:
+ * - Sector 0: boot code and partition table
+ * - Partition 1, starting at 1 MiB: FAT with the kernel, initrd and boot loaders
+ * - Partition 2, optional: a prebuilt root file system
  */
 import { copyFile, mkdtemp, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,25 +16,31 @@ const sectorSize = 512;
 const mebibyte = 1024 * 1024;
 const bootOffset = mebibyte;
 
-/** MBR disk signature of every image made here; the kernel names the root partition `PARTUUID=<signature>-02`. */
+/**
+ * MBR disk signature of all generated images. The kernel identifies the root partition as
+ * `PARTUUID=<signature>-02`.
+ */
 export const diskSignature = 0x52594f4b;
 export const rootPartUuid = `${diskSignature.toString(16)}-02`;
 
 export interface BootDisk {
-  /** Raw image to write. */
+  /** Path of the raw image to write. */
   readonly path: string;
   readonly kernel: string;
   readonly initrd: string;
   /** Kernel command line. */
   readonly append: string;
-  /** File with the file system for partition 2. */
+  /** Path of the file system image for partition 2. */
   readonly rootFileSystem?: string;
 }
 
-/** To raise when `writeBootDisk` makes something else than before; part of the cache key of what uses it. */
+/** Increment this when the output of `writeBootDisk` changes. Callers include it in their cache key. */
 export const bootDiskRevision = 1;
 
-/** Packages that `writeBootDisk` takes files and programs from; their versions belong into the cache key. */
+/**
+ * Packages that provide the files and programs used by `writeBootDisk`. Their versions belong in the cache
+ * key.
+ */
 export const bootDiskPackages = ['syslinux', 'syslinux-common', 'mtools', 'dosfstools', 'grub-efi-amd64-bin'];
 
 export async function writeBootDisk(disk: BootDisk): Promise<void> {
@@ -51,7 +59,10 @@ export async function writeBootDisk(disk: BootDisk): Promise<void> {
   }
 }
 
-/** Kernel, initrd and 16 MiB for the boot loaders and FAT itself, in whole mebibytes. */
+/**
+ * Returns the size in bytes of the kernel and initrd plus 16 MiB for boot loaders and FAT overhead, rounded
+ * up to whole MiB.
+ */
 async function bootPartitionSize(disk: BootDisk): Promise<number> {
   const files = await Promise.all([disk.kernel, disk.initrd].map(async (file) => (await stat(file)).size));
   const total = files.reduce((sum, size) => sum + size, 16 * mebibyte);
@@ -61,7 +72,7 @@ async function bootPartitionSize(disk: BootDisk): Promise<number> {
 async function writeBootFileSystem(fat: string, size: number, disk: BootDisk): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'ryokan-boot-'));
   try {
-    // -h: sectors before the partition; syslinux finds its own second stage by them.
+    // `-h` sets the number of sectors before the partition, which syslinux needs to locate its second stage.
     const hidden = String(bootOffset / sectorSize);
     await run('mkfs.vfat', ['-C', '-n', 'BOOT', '-h', hidden, fat, String(size / 1024)]);
     await writeFile(
@@ -91,7 +102,10 @@ async function writeBootFileSystem(fat: string, size: number, disk: BootDisk): P
   }
 }
 
-/** Boot code of syslinux and a table of one or two primary partitions. Addresses are LBA; the CHS fields say "too far". */
+/**
+ * Builds an MBR with the syslinux boot code and one or two primary partitions. Addresses are LBA, and the CHS
+ * fields hold the out-of-range marker.
+ */
 async function masterBootRecord(bootSize: number, rootSize: number): Promise<Buffer> {
   const sector = Buffer.alloc(sectorSize);
   (await readFile('/usr/lib/syslinux/mbr/mbr.bin')).copy(sector, 0, 0, 440);
@@ -106,9 +120,9 @@ async function masterBootRecord(bootSize: number, rootSize: number): Promise<Buf
 
 interface Partition {
   readonly active: boolean;
-  /** MBR type: 0x0c FAT32 LBA, 0x83 Linux. */
+  /** MBR partition type: 0x0c for FAT32 LBA, 0x83 for Linux. */
   readonly type: number;
-  /** Bytes. */
+  /** Offset in bytes. */
   readonly start: number;
   readonly size: number;
 }
@@ -123,7 +137,7 @@ function writePartition(sector: Buffer, index: number, partition: Partition): vo
   sector.writeUInt32LE(partition.size / sectorSize, at + 12);
 }
 
-/** Copies a file to an offset of another one; blocks of zeros stay holes. */
+/** Copies `source` into `target` at `offset`. Zero blocks are skipped to keep the target sparse. */
 async function copyInto(source: string, target: string, offset: number): Promise<void> {
   const from = await open(source, 'r');
   const to = await open(target, 'r+');

@@ -1,13 +1,18 @@
-/** A container template of nothing but busybox: it starts in milliseconds, which is what most tests want. */
+/**
+ * Builds a container template that contains only busybox. It starts in milliseconds, which suits most tests.
+ */
 import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 
-/** The parts of busybox that tests use; `init` is a script, so that a test can decide how it ends. */
+/**
+ * Busybox applets that tests use. `init` is a script instead of an applet, so that a test can control how it
+ * exits.
+ */
 const applets =
   'sh ls cat echo mount umount ip ps sleep hostname free df id grep head tail touch rm mkdir sync dd seq reboot poweroff halt kill stty nc ping udhcpc wc stat login vi';
 
-/** Ends at the signals by which LXC asks init to shut down; a file /reboot makes it reboot. */
+/** Init script. It exits on the shutdown signals that LXC sends, and reboots if the file /reboot exists. */
 const init = `#!/bin/sh
 trap 'exit 0' PWR TERM
 echo started >> /starts

@@ -1,6 +1,6 @@
 /**
- * A whole Debian on a disk image, made by the test itself: systemd, udev, DHCP client, guest agent, login on the serial
- * console. Boots by itself under SeaBIOS and OVMF from any disk bus of the product.
+ * Builds a full Debian disk image with systemd, udev, a DHCP client, the guest agent and a login on the
+ * serial console. It boots under SeaBIOS and OVMF from every disk bus that Ryokan supports.
  */
 import { chmod, lstat, mkdir, readdir, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,22 +10,25 @@ import { bootDiskPackages, bootDiskRevision, rootPartUuid, writeBootDisk } from 
 import { cloudKernel, debianMirror, hostDebian, packageVersions } from './debian-packages.ts';
 
 export interface DebianImage {
-  /** qcow2, virtual size 1.1 GiB. Boot it with a snapshot or a copy: the cache keeps it for later runs. */
+  /**
+   * Path of the qcow2 image, with a virtual size of 1.1 GiB. Boot a snapshot or a copy, because later runs
+   * reuse the cached file.
+   */
   readonly path: string;
   readonly login: { readonly user: string; readonly password: string };
 }
 
 const login = { user: 'root', password: 'ryokan' } as const;
 
-/** Text that the serial console shows when the guest is up. */
+/** Login prompt that appears on the serial console once the guest has booted. */
 export const debianLoginPrompt = /ryokan-debian login:/;
 
 const { suite } = hostDebian;
 const rootSizeMiB = 1024;
-/** Without a package list of its own systemd-networkd comes with systemd; nothing else is needed for DHCP. */
+/** No separate DHCP client is needed, because systemd-networkd is part of the systemd package. */
 const packages = ['systemd-sysv', 'udev', 'dbus', 'iproute2', 'iputils-ping', 'qemu-guest-agent', 'kmod'];
 
-/** Drivers of every disk bus that a test may choose; a list keeps the initrd small and its start quick. */
+/** Drivers for every disk bus that tests use. An explicit list keeps the initrd small and quick to boot. */
 const initrdModules = [
   'virtio_pci',
   'virtio_blk',
@@ -37,10 +40,10 @@ const initrdModules = [
   'ext4',
 ];
 
-/** For the image with cloud-init: itself, and what it sets the name service by. */
+/** Extra packages for the cloud-init image. cloud-init configures DNS through systemd-resolved. */
 const cloudPackages = ['cloud-init', 'systemd-resolved'];
 
-/** Services that a test image has no use for and that cost seconds of an emulated boot, or wake up in its middle. */
+/** Units that tests do not need. They add seconds to an emulated boot or start in the middle of a test. */
 const disabled = [
   'e2scrub_reap.service',
   'systemd-networkd-wait-online.service',
@@ -49,18 +52,18 @@ const disabled = [
   ),
 ];
 
-/** Files that differ from what the packages bring. */
+/** Files to add to the image or overwrite in it, keyed by path. */
 const files: Readonly<Record<string, string>> = {
   'etc/hostname': 'ryokan-debian\n',
   'etc/hosts': '127.0.0.1 localhost\n127.0.1.1 ryokan-debian\n',
   'etc/fstab': `PARTUUID=${rootPartUuid} / ext4 defaults 0 0\n`,
-  // An empty file makes each copy of the image take a machine id of its own.
+  // With an empty file, each copy of the image generates its own machine ID.
   'etc/machine-id': '',
   'etc/systemd/network/80-dhcp.network':
     '[Match]\nName=en* eth*\n\n[Network]\nDHCP=ipv4\n\n[DHCPv4]\nClientIdentifier=mac\nUseDNS=no\n',
   'etc/initramfs-tools/modules': `${initrdModules.join('\n')}\n`,
   'etc/initramfs-tools/conf.d/ryokan': 'MODULES=list\nCOMPRESS=gzip\nFSTYPE=ext4\n',
-  // Unpacking documentation and translations costs more than the rest of the test image together.
+  // Unpacking documentation and translations would cost more than the rest of the image.
   'etc/dpkg/dpkg.cfg.d/small':
     'path-exclude=/usr/share/doc/*\npath-exclude=/usr/share/man/*\npath-exclude=/usr/share/locale/*\n',
 };
@@ -69,14 +72,17 @@ const commandLine = `root=PARTUUID=${rootPartUuid} ro console=tty0 console=ttyS0
 
 interface Variant {
   readonly name: string;
-  /** Installed by apt-get, beside the kernel: debootstrap does not understand all their dependencies. */
+  /**
+   * Extra packages, installed with apt-get along with the kernel because debootstrap cannot resolve all their
+   * dependencies.
+   */
   readonly extra: readonly string[];
   readonly files: Readonly<Record<string, string>>;
 }
 
 const plain: Variant = { name: 'debian-image', extra: [], files };
 
-/** Network and host name are left to cloud-init. */
+/** Returns the variant in which cloud-init configures the network and the host name. */
 function withCloudInit(): Variant {
   const { 'etc/systemd/network/80-dhcp.network': _network, ...others } = files;
   const modules = 'etc/initramfs-tools/modules';
@@ -85,17 +91,19 @@ function withCloudInit(): Variant {
     extra: cloudPackages,
     files: {
       ...others,
-      // cloud-init decides whether it is wanted before udev loads any driver: by then the disc has to be there.
+      // cloud-init looks for its data source before udev loads any drivers, so the initrd must already
+      // provide CD-ROM support.
       [modules]: `${files[modules]}sr_mod\nisofs\n`,
-      // Making a locale needs a package more and, emulated, minutes.
+      // Generating a locale needs an extra package and takes minutes under emulation.
       'etc/cloud/cloud.cfg.d/90_no_locale.cfg': 'locale: false\n',
     },
   };
 }
 
 /**
- * Builds the image, or takes it from the cache. Root, one to two minutes, some 150 MB of downloads. With `cloudInit` it
- * takes user, name and network from the data source that it finds.
+ * Builds the image or returns it from the cache. A build needs root, takes one to two minutes and downloads
+ * about 150 MB. With `cloudInit`, the image reads its user, host name and network settings from a cloud-init
+ * data source.
  */
 export async function buildDebianImage(
   cacheDir: string,
@@ -158,7 +166,7 @@ export async function bootFile(boot: string, prefix: string): Promise<string> {
   return join(boot, name);
 }
 
-/** The smallest Debian of a suite with some packages more, from the mirror of this machine. */
+/** Bootstraps a minimal Debian plus the `include` packages, using the mirror of this machine. */
 export async function debootstrap(root: string, release: string, include: readonly string[]): Promise<void> {
   const mirror = await debianMirror();
   await run(
@@ -169,12 +177,15 @@ export async function debootstrap(root: string, release: string, include: readon
 }
 
 export interface Changes {
-  /** Installed by apt-get: debootstrap does not understand all dependencies. */
+  /** Packages to install with apt-get, because debootstrap cannot resolve all dependencies. */
   readonly packages: readonly string[];
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** Makes a bootstrapped Debian bootable, with a root password and a network. */
+/**
+ * Configures a bootstrapped Debian for booting: installs packages and files, sets the root password and
+ * enables networking.
+ */
 export async function changeDebian(root: string, { files, packages }: Changes): Promise<void> {
   for (const [path, text] of Object.entries(files)) {
     await mkdir(join(root, path, '..'), { recursive: true });
@@ -188,7 +199,8 @@ export async function changeDebian(root: string, { files, packages }: Changes): 
   await inside(root, 'systemctl', ['disable', ...disabled]);
   await inside(root, 'apt-get', ['clean']);
   await rm(join(root, 'usr/sbin/policy-rc.d'));
-  // Copied from this machine by debootstrap, for the chroot's own downloads; systemd-resolved makes it a link of its own.
+  // debootstrap copied the host's resolv.conf for downloads in the chroot. Clear it, unless systemd-resolved
+  // has replaced it with a symlink.
   const resolvConf = join(root, 'etc/resolv.conf');
   if (!(await lstat(resolvConf)).isSymbolicLink()) await writeFile(resolvConf, '');
   for (const path of ['var/lib/apt/lists', 'usr/share/doc', 'usr/share/man', 'usr/share/locale']) {
@@ -200,7 +212,7 @@ function inside(root: string, program: string, args: readonly string[], input?: 
   return run('chroot', [root, program, ...args], {
     input,
     timeout: 1_800_000,
-    // The rest of the environment may name a proxy.
+    // Inherit the environment, which may contain proxy settings.
     env: {
       ...process.env,
       PATH: '/usr/sbin:/usr/bin:/sbin:/bin',

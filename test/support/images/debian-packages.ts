@@ -1,19 +1,25 @@
-/** What the test images take from Debian: versions of installed packages, the machine's mirror, a kernel package. */
+/**
+ * Debian helpers for building test images: installed package versions, the local mirror and the kernel
+ * package.
+ */
 import { readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 
-/** This machine's Debian, os-release(5): test images are made of the same. */
+/** Debian release of this machine, from os-release(5). Test images use the same release. */
 export const hostDebian = (() => {
   const text = readFileSync('/etc/os-release', 'utf8');
   const field = (name: string) => new RegExp(`^${name}="?([^"\n]*)"?$`, 'm').exec(text)?.[1] ?? '';
   return { release: field('VERSION_ID'), suite: field('VERSION_CODENAME') };
 })();
 
-/** Installed versions, `<name> <version>`, in the order asked for. Fails with what to install when one is missing. */
+/**
+ * Returns `<name> <version>` for each package, in the given order. Throws an error with the install command
+ * if any package is missing.
+ */
 export async function packageVersions(names: readonly string[]): Promise<string[]> {
-  // biome-ignore lint/suspicious/noTemplateCurlyInString: field names of dpkg-query
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: these are dpkg-query placeholders
   const format = '${Package} ${db:Status-Abbrev} ${Version}\\n';
   const { stdout } = await run('dpkg-query', ['-W', '-f', format, ...names], { okCodes: [0, 1] });
   const installed = new Map(
@@ -32,7 +38,10 @@ export async function packageVersions(names: readonly string[]): Promise<string[
   return names.map((name) => `${name} ${installed.get(name)}`);
 }
 
-/** The archive that this machine's apt uses for Debian itself; undefined leaves the choice to debootstrap. */
+/**
+ * Returns the Debian mirror that apt uses on this machine. Undefined means that debootstrap should use its
+ * default.
+ */
 export async function debianMirror(): Promise<string | undefined> {
   const { stdout } = await run('apt-get', [
     'indextargets',
@@ -43,15 +52,15 @@ export async function debianMirror(): Promise<string | undefined> {
 }
 
 export interface KernelPackage {
-  /** Package name with the exact kernel release, as linux-image-6.1.0-1-cloud-amd64. */
+  /** Package name including the kernel release, such as linux-image-6.1.0-1-cloud-amd64. */
   readonly name: string;
-  /** Kernel release: 6.1.0-1-cloud-amd64. */
+  /** Kernel release, such as 6.1.0-1-cloud-amd64. */
   readonly release: string;
   /** Package version. */
   readonly version: string;
 }
 
-/** The kernel that Debian's linux-image-cloud-amd64 stands for at the moment. */
+/** Returns the kernel package that the linux-image-cloud-amd64 metapackage currently depends on. */
 export async function cloudKernel(): Promise<KernelPackage> {
   const { stdout } = await run('apt-cache', ['depends', '--important', 'linux-image-cloud-amd64']);
   const name = /Depends: (linux-image-[0-9]\S+)/.exec(stdout)?.[1];
@@ -61,7 +70,10 @@ export async function cloudKernel(): Promise<KernelPackage> {
   return { name, release: name.slice('linux-image-'.length), version };
 }
 
-/** Downloads the kernel package and unpacks it below `directory`: boot/vmlinuz-RELEASE, lib/modules/RELEASE. */
+/**
+ * Downloads the kernel package and unpacks it into `directory`, which then contains boot/vmlinuz-RELEASE and
+ * lib/modules/RELEASE.
+ */
 export async function unpackKernel(kernel: KernelPackage, directory: string): Promise<void> {
   await run('apt-get', ['download', `${kernel.name}=${kernel.version}`], {
     cwd: directory,

@@ -1,4 +1,7 @@
-/** A container template of Debian with systemd, built by the product itself; kept in the cache of test assets. */
+/**
+ * Provides a Debian container template with systemd. Ryokan itself builds it, and the result is stored in the
+ * test asset cache.
+ */
 import { readFileSync } from 'node:fs';
 import { copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,10 +9,13 @@ import { projectRoot, type TestNode } from '../node/node.ts';
 import { cachedAsset, testCacheDir } from './asset-cache.ts';
 import { hostDebian } from './debian-packages.ts';
 
-/** What a change of makes the template another one. */
+/** Source file of the template builder. Changing it invalidates the cached template. */
 const recipe = join(projectRoot, 'packages/server/src/storage/templates/distribution.ts');
 
-/** Path of the template, a tar.zst of some 60 MB. Some minutes when it is not in the cache; `node` then builds it. */
+/**
+ * Returns the path of the template, a tar.zst of about 60 MB. On a cache miss, `node` builds it, which takes
+ * a few minutes.
+ */
 export async function debianTemplate(node: TestNode): Promise<string> {
   const folder = await cachedAsset(testCacheDir(), {
     name: 'container-debian',

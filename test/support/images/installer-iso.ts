@@ -1,7 +1,8 @@
 /**
- * A real installer ISO for the end-to-end tests: kernel, initrd and boot menus of Debian's own installer, from the
- * package debian-installer-<release>-netboot-amd64, made bootable from a CD. That package is laid out for TFTP; its menus name
- * files by `debian-installer/amd64/…` from the root, so the same tree at the root of the CD serves both boot loaders.
+ * Builds a real installer ISO for end-to-end tests. It uses the kernel, initrd and boot menus of the Debian
+ * installer from the package debian-installer-<release>-netboot-amd64. That package is laid out for TFTP, and
+ * its menus refer to files as `debian-installer/amd64/…`. Placing the same tree at the root of the CD
+ * therefore works for both boot loaders.
  */
 import { copyFile, cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +12,7 @@ import { hostDebian, packageVersions } from './debian-packages.ts';
 
 export interface InstallerIso {
   readonly path: string;
-  /** Lower-case hexadecimal. */
+  /** SHA-256 as lowercase hex. */
   readonly sha256: string;
 }
 
@@ -20,7 +21,10 @@ const installerPackage = `debian-installer-${release}-netboot-amd64`;
 const netbootTree = `/usr/lib/debian-installer/images/${release}/amd64/text`;
 const grubForCd = '/usr/lib/grub/x86_64-efi/monolithic/gcdx64.efi';
 
-/** Builds the ISO, or takes it from the cache. BIOS (isolinux) and UEFI (GRUB). About 60 MB, 1 s to build. */
+/**
+ * Builds the ISO or returns it from the cache. It boots under BIOS (isolinux) and UEFI (GRUB), is about 60 MB
+ * and takes 1 s to build.
+ */
 export async function buildInstallerIso(cacheDir: string): Promise<InstallerIso> {
   const packages = [
     installerPackage,
@@ -57,7 +61,10 @@ async function buildInto(directory: string): Promise<void> {
   await rm(tree, { recursive: true });
 }
 
-/** isolinux reads its configuration from its own directory, which must be the root for the menus' relative paths. */
+/**
+ * Installs isolinux at the root of the CD. isolinux reads its config from its own directory, and the menus
+ * use paths relative to the root.
+ */
 async function addBiosLoader(tree: string): Promise<void> {
   await copyFile('/usr/lib/ISOLINUX/isolinux.bin', join(tree, 'isolinux.bin'));
   await copyFile('/usr/lib/syslinux/modules/bios/ldlinux.c32', join(tree, 'ldlinux.c32'));
@@ -74,7 +81,10 @@ async function addBiosLoader(tree: string): Promise<void> {
   );
 }
 
-/** The CD build of GRUB looks for the volume that has /.disk/info and reads boot/grub/grub.cfg there. */
+/**
+ * Installs the CD build of GRUB, which searches for the volume that contains /.disk/info and reads
+ * boot/grub/grub.cfg from it.
+ */
 async function addUefiLoader(tree: string): Promise<void> {
   const image = join(tree, 'efi.img');
   await run('mkfs.vfat', ['-C', '-n', 'EFI', image, '4096']);

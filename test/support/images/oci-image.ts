@@ -1,4 +1,4 @@
-/** OCI images made with umoci, layer by layer. */
+/** Builds OCI images layer by layer with umoci. */
 import { createHash } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -6,15 +6,15 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 
 export interface ImageRecipe {
   readonly tag: string;
-  /** Text by path, of the first layer. */
+  /** File contents of the first layer, keyed by path. */
   readonly files: Readonly<Record<string, string>>;
-  /** What a second layer does to the tree. */
+  /** Modifies the root file system to create a second layer. */
   readonly change?: (root: string) => Promise<unknown>;
-  /** Arguments of `umoci config`: `--config.env`, `A=b`. */
+  /** Arguments for `umoci config`, such as `--config.env`, `A=b`. */
   readonly config?: readonly string[];
 }
 
-/** Makes an OCI layout at `folder` with one image. */
+/** Creates an OCI layout with one image in `folder`. */
 export async function makeImage(
   folder: string,
   { tag, files, change, config = [] }: ImageRecipe,
@@ -40,7 +40,7 @@ export async function makeImage(
   if (config.length > 0) await run('umoci', ['config', '--image', image, ...config]);
 }
 
-/** Writes an OCI layout with these layers (tar archives) by hand: what is in them no tool looks at. */
+/** Writes an OCI layout directly from tar archives, so that no tool validates the content of the layers. */
 export async function writeLayout(
   folder: string,
   layers: readonly Buffer[],

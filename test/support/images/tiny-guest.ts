@@ -1,10 +1,11 @@
 /**
- * The smallest real guest: Debian's cloud kernel and busybox in an initramfs, on a CD and on a disk. Boots in a few
- * seconds under emulation and does just what tests of start, stop and console look for:
+ * A minimal real guest: Debian's cloud kernel with busybox in an initramfs, available as a CD image and a
+ * disk image. It boots in a few seconds under emulation and does only what the start, stop and console tests
+ * need:
  * - prints `ryokan-guest: ready boot=<boot id>` on the serial port and on the screen,
- * - asks for an address by DHCP on each network device and prints `ryokan-guest: eth0 <address>`,
+ * - requests a DHCP address on each network device and prints `ryokan-guest: eth0 <address>`,
  * - powers off when the ACPI power button is pressed,
- * - offers a root shell on the serial port.
+ * - provides a root shell on the serial port.
  */
 import { chmod, copyFile, mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -18,18 +19,21 @@ export interface TinyGuest {
   readonly iso: string;
   /** Raw disk image that boots under SeaBIOS and OVMF from any disk bus. */
   readonly disk: string;
-  /** For `-kernel` and `-initrd`. */
+  /** Paths for QEMU's `-kernel` and `-initrd` options. */
   readonly kernel: string;
   readonly initrd: string;
 }
 
 /**
- * Command line that gives boot messages on the screen and the serial port; the last console is the guest's
- * /dev/console.
+ * Kernel command line that sends boot messages to the screen and the serial port. The last console listed
+ * becomes /dev/console.
  */
 export const tinyGuestCommandLine = 'console=tty0 console=ttyS0 quiet panic=1';
 
-/** Loaded at boot in this order, each after what it needs: devices, then disks, then power button. */
+/**
+ * Kernel modules in load order: devices, disks, then the power button. Each module's dependencies are loaded
+ * before it.
+ */
 const modules = [
   'virtio_pci',
   'virtio_net',
@@ -43,7 +47,7 @@ const modules = [
   'button',
 ];
 
-/** Builds the guest, or takes it from the cache. A few seconds, with one download of 27 MB. */
+/** Builds the guest or returns the cached build. A build takes a few seconds and downloads 27 MB. */
 export async function buildTinyGuest(cacheDir: string): Promise<TinyGuest> {
   const kernel = await cloudKernel();
   const packages = await packageVersions(['busybox-static', 'isolinux', ...bootDiskPackages]);
@@ -104,7 +108,7 @@ async function writeInitramfs(root: string, moduleTree: string, initrd: string):
   await rename(`${archive}.gz`, initrd);
 }
 
-/** Copies modules with all they depend on; gives their file names in the order to load them. */
+/** Copies the modules and their dependencies to `target`. Returns their file names in load order. */
 async function copyModules(moduleTree: string, target: string): Promise<string[]> {
   const files = new Map<string, string>();
   for (const path of await readdir(moduleTree, { recursive: true })) {
@@ -124,7 +128,7 @@ async function copyModules(moduleTree: string, target: string): Promise<string[]
   return order;
 }
 
-/** `depends=` of a module's .modinfo section: names separated by commas. */
+/** Parses the comma-separated `depends=` field in a module's .modinfo section. */
 function moduleDependencies(content: Buffer): string[] {
   const marker = Buffer.from('\0depends=');
   const at = content.indexOf(marker);
@@ -154,7 +158,7 @@ ttyS0::respawn:-/bin/sh
 ::ctrlaltdel:/bin/busybox reboot -f
 `;
 
-/** Each console by itself: a guest without a serial port has no /dev/ttyS0 that takes a write. */
+/** Writes to each console separately, because writes to /dev/ttyS0 fail in a guest without a serial port. */
 const sayScript = `#!/bin/sh
 echo "ryokan-guest: $*" > /dev/tty0
 echo "ryokan-guest: $*" > /dev/ttyS0
@@ -179,7 +183,10 @@ for device in $(ls /sys/class/net | grep -v lo); do
 done
 `;
 
-/** udhcpc calls this with the lease in its environment: $interface $ip $mask (prefix length) $router. */
+/**
+ * udhcpc runs this script with the lease in the environment variables $interface, $ip, $mask (prefix length)
+ * and $router.
+ */
 const dhcpScript = `#!/bin/sh
 export PATH=/bin
 [ "$1" = bound ] || [ "$1" = renew ] || exit 0

@@ -1,6 +1,6 @@
 /**
- * A whole Debian 13 that is a node: systemd, udev, AppArmor, control groups v2 and a kernel with its modules, none of
- * which the machine of the tests need have. The checkout comes on a disk of its own, ready to run.
+ * A Debian 13 VM that runs a Ryokan node. It provides systemd, udev, AppArmor, cgroup v2 and a kernel with
+ * modules, which the test host may lack. The built checkout is attached as a separate disk.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, truncate, writeFile } from 'node:fs/promises';
@@ -32,7 +32,10 @@ const changes: Changes = {
   },
 };
 
-/** Builds the machine's disk, or takes it from the cache: root, some ten minutes, 600 MB of downloads. */
+/**
+ * Builds the VM's root disk or returns it from the cache. A build needs root, takes about ten minutes and
+ * downloads 600 MB.
+ */
 async function machineDisk(cacheDir: string): Promise<string> {
   const products = productPackages();
   return cachedAsset(cacheDir, {
@@ -52,11 +55,11 @@ async function machineDisk(cacheDir: string): Promise<string> {
   });
 }
 
-/** A disk with the files of the checkout as they are now, and with what its build needs. */
+/** Creates a disk with the current working tree, its dependencies and its build output. */
 async function checkoutDisk(path: string): Promise<void> {
-  // Where everything is emulated a build would take half an hour.
+  // Build on the host, because an emulated build would take half an hour.
   await run(join(projectRoot, 'ryokan'), ['build'], { timeout: 600_000 });
-  // In the checkout, so that the many files of the packages need only be linked.
+  // Stage the files inside the checkout, so that the many package files can be hard-linked instead of copied.
   await mkdir(join(projectRoot, 'test-output'), { recursive: true });
   const root = await mkdtemp(join(projectRoot, 'test-output', 'machine-'));
   try {
@@ -66,7 +69,8 @@ async function checkoutDisk(path: string): Promise<void> {
     const program = ['--link', '--archive', '--parents', `--target-directory=${root}`];
     await run('xargs', ['--null', 'cp', ...program], { cwd: projectRoot, input: files.join('\0') });
     for (const name of ['node_modules', 'dist']) await run('cp', [...program, name], { cwd: projectRoot });
-    // Four fifths of all files, and the built Web UI in dist/ has what it needs of them.
+    // PatternFly accounts for 80% of all files, and the built Web UI in dist/ already contains the parts it
+    // needs.
     await rm(join(root, 'node_modules/@patternfly'), { recursive: true });
     await writeFileSystem(path, root, 'checkout', 3072);
   } finally {
@@ -80,11 +84,11 @@ async function writeFileSystem(path: string, root: string, label: string, sizeMi
   await run('mke2fs', ['-q', '-t', 'ext4', '-F', '-L', label, '-d', root, path], { timeout: 600_000 });
 }
 
-/** The machine while it runs. */
+/** Handle to the running VM. */
 export class DebianMachine {
   readonly #qemu: RawQemu;
   readonly #directory: string;
-  /** Of the Web UI, from outside. */
+  /** URL at which the host reaches the VM's Web UI. */
   readonly url: string;
 
   private constructor(qemu: RawQemu, directory: string, url: string) {
@@ -93,7 +97,7 @@ export class DebianMachine {
     this.url = url;
   }
 
-  /** Boots the machine and waits for its guest agent: a minute or two where everything is emulated. */
+  /** Boots the VM and waits for its guest agent. This takes a minute or two under emulation. */
   static async boot(cacheDir: string): Promise<DebianMachine> {
     const image = await machineDisk(cacheDir);
     const directory = await mkdtemp('/tmp/ryokan-machine-');
@@ -105,10 +109,10 @@ export class DebianMachine {
       directory,
       memory: 3072,
       args: [
-        // The kernel of Debian 13 panics on what the emulator of QEMU 7.2 makes of cmpxchg16b.
+        // The Debian 13 kernel panics on QEMU 7.2's emulation of cmpxchg16b.
         ...['-cpu', 'max,-cx16'],
         ...['-kernel', join(image, 'kernel'), '-initrd', join(image, 'initrd')],
-        // A KVM of its own, emulated, would be the slowest of all ways to run guests.
+        // Disable nested KVM, because KVM on an emulated CPU is the slowest way to run guests.
         ...['-append', 'root=/dev/vda rw console=ttyS0 modprobe.blacklist=kvm_amd'],
         ...disk(join(image, 'root.ext4')),
         ...disk(checkout),
@@ -142,7 +146,10 @@ export class DebianMachine {
     return machine;
   }
 
-  /** What a shell script prints there; rejects with its output when it fails. Seconds. */
+  /**
+   * Runs a shell script in the VM and returns its output. Rejects with the output if the script fails.
+   * `timeout` is in seconds.
+   */
   run(script: string, timeout = 120): Promise<string> {
     return runInGuest(this.#qemu.agentPath, script, timeout);
   }

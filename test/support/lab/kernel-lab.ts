@@ -1,6 +1,7 @@
 /**
- * A small Debian with a kernel of its own, for what this machine's kernel need not have: device mapper, ZFS, file systems of
- * servers. It boots in seconds, without systemd, sees the files of this machine and runs tests from the checkout.
+ * A small Debian VM with its own kernel, for features that the host kernel may lack: device mapper, ZFS and
+ * network file systems. It boots in seconds without systemd, mounts the host's file system and runs tests
+ * from the checkout.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -21,11 +22,11 @@ const rootSizeMiB = 4096;
 
 const packages = [
   ...['udev', 'kmod', 'qemu-guest-agent', 'iproute2', 'procps', 'libstdc++6', 'linux-image-cloud-amd64'],
-  // The storages under test, with the servers of those that need one.
+  // Storage backends under test, and the servers that the network storages need.
   ...['lvm2', 'thin-provisioning-tools', 'qemu-utils', 'gdisk', 'e2fsprogs', 'xfsprogs', 'smartmontools'],
   ...['netbase', 'nfs-common', 'nfs-kernel-server', 'cifs-utils', 'samba', 'smbclient', 'open-iscsi', 'tgt'],
 ];
-/** With the sources of its modules. */
+/** ZFS tools and the sources for building its kernel modules. */
 const zfsPackages = ['zfs-dkms', 'linux-headers-cloud-amd64', 'zfsutils-linux'];
 
 const init = `#!/bin/bash
@@ -50,7 +51,10 @@ mount --bind "/host$checkout" "$checkout"
 exec qemu-ga -p /dev/virtio-ports/org.qemu.guest_agent.0 -t /run
 `;
 
-/** Builds the image, or takes it from the cache: root, some five minutes, 400 MB of downloads. */
+/**
+ * Builds the image or returns it from the cache. A build needs root, takes about five minutes and downloads
+ * 400 MB.
+ */
 export async function labImage(cacheDir: string): Promise<string> {
   const kernel = await cloudKernel();
   return cachedAsset(cacheDir, {
@@ -91,7 +95,10 @@ function inside(root: string, command: readonly string[]): Promise<unknown> {
   return run('chroot', [root, ...command], { timeout: 1_800_000, env });
 }
 
-/** Modules of ZFS for the kernel of the image, compiled in a copy of it: some three minutes of two processors. */
+/**
+ * Compiles the ZFS modules for the image's kernel, in a copy of the image. This takes about three minutes on
+ * two CPUs.
+ */
 async function zfsModules(cacheDir: string, image: string): Promise<string> {
   return cachedAsset(cacheDir, {
     name: 'zfs-modules',
@@ -118,12 +125,13 @@ async function zfsModules(cacheDir: string, image: string): Promise<string> {
   });
 }
 
-/** Where the lab has the system of `systemScript`. */
+/** Mount point in the lab VM of the root file system that `systemScript` sets up. */
 const system = '/system';
 
 /**
- * Lines of a shell script that make this machine's own system ready to run on the lab's kernel: its files, below a layer on `disk` that
- * takes all changes and is still there after a boot. `packages`: an archive with more files for it.
+ * Returns a shell script that prepares the host's root file system for running on the lab kernel. It mounts
+ * an overlay whose writable layer is on `disk`, so changes survive a reboot. `packages` is an optional tar
+ * archive with extra files for the overlay.
  */
 export const systemScript = (disk: string, packages?: string): string => `
 modprobe -a overlay 8021q bonding openvswitch bridge veth nf_tables nf_conntrack
@@ -138,7 +146,10 @@ mount -t tmpfs run ${system}/run
 mkdir -p ${system}/run/lock ${system}/lib/modules
 mount --bind /lib/modules ${system}/lib/modules`;
 
-/** The command of a shell that runs a bundled file of test/lab/inside in the system of `systemScript`. */
+/**
+ * Returns a shell command that runs a bundle from test/lab/inside, chrooted into the root that `systemScript`
+ * sets up.
+ */
 export const commandInSystem = (program: string, only: string): string =>
   `chroot ${system} sh -c ${quoted(
     `cd ${projectRoot} && RYOKAN_TEST_CHECKOUT=${projectRoot} ${process.execPath} ${program} '${only}'`,
@@ -148,7 +159,10 @@ const raw = (path: string): string => `format=raw,file.driver=file,file.filename
 
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
-/** A file of test/lab/inside with all that it imports; gives the path. `name` without its ending. */
+/**
+ * Bundles a file of test/lab/inside with all its imports and returns the bundle's path. `name` has no
+ * extension.
+ */
 export async function bundleInside(name: string): Promise<string> {
   const outfile = join(projectRoot, 'test-output', `${name}.mjs`);
   await build({
@@ -158,10 +172,10 @@ export async function bundleInside(name: string): Promise<string> {
     platform: 'node',
     format: 'esm',
     logLevel: 'warning',
-    // Has a program for this machine in it.
+    // koffi contains a native binary and cannot be bundled.
     external: ['koffi'],
     alias: { vitest: join(projectRoot, 'test/lab/inside/small-runner.ts') },
-    // Packages in CommonJS call it.
+    // Bundled CommonJS packages need `require`.
     banner: {
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
     },
@@ -169,7 +183,10 @@ export async function bundleInside(name: string): Promise<string> {
   return outfile;
 }
 
-/** A library for Node.js in a lab, where a copy of its memory map is what costs most of a new program: quick-fork.c. */
+/**
+ * Compiles quick-fork.c, a preload library that makes `fork` behave like `vfork` for Node.js in a lab. There,
+ * copying the memory map accounts for most of the cost of spawning a process.
+ */
 export async function buildQuickFork(): Promise<string> {
   const built = join(projectRoot, 'test-output/quick-fork.so');
   const source = join(projectRoot, 'test/support/lab/quick-fork.c');
@@ -177,7 +194,7 @@ export async function buildQuickFork(): Promise<string> {
   return built;
 }
 
-/** Of Debian 12 a part of QEMU's packages, later a package of its own. */
+/** virtiofsd is part of the QEMU packages in Debian 12, and a separate package in later releases. */
 const virtiofsd = ['/usr/lib/qemu/virtiofsd', '/usr/libexec/virtiofsd'].find((path) => existsSync(path));
 
 export class KernelLab {
@@ -187,7 +204,7 @@ export class KernelLab {
     private readonly directory: string,
   ) {}
 
-  /** `disks`: sizes in GiB of empty disks: /dev/vda, /dev/vdb, … */
+  /** Boots the lab VM. `disks` lists the sizes in GiB of the empty disks /dev/vda, /dev/vdb, … */
   static async boot(cacheDir: string, disks: readonly number[]): Promise<KernelLab> {
     const image = await labImage(cacheDir);
     const directory = await mkdtemp('/tmp/ryokan-kernel-lab-');
@@ -216,7 +233,7 @@ export class KernelLab {
           '-append',
           `console=ttyS0 root=/dev/nvme0n1 rw quiet mitigations=off init=/lab-init checkout=${projectRoot}`,
         ],
-        // Nobody writes to it, and other labs have it open too.
+        // Locking is off because the image is never written to and other labs open it at the same time.
         ...[
           '-drive',
           `id=root,if=none,file.locking=off,snapshot=on,cache=unsafe,${raw(join(image, 'root.ext4'))}`,
@@ -224,7 +241,7 @@ export class KernelLab {
         ...['-device', 'nvme,serial=root,drive=root'],
         ...['-chardev', `socket,id=files,path=${socket}`],
         ...['-device', 'vhost-user-fs-pci,chardev=files,tag=host'],
-        // Physical network interfaces, as far as the guest can tell, on a cable to each other.
+        // Two NICs that look physical to the guest and are connected to each other.
         ...[1, 2].flatMap((number) => [
           ...['-netdev', `hubport,id=net${number},hubid=1`],
           ...['-device', `virtio-net-pci,netdev=net${number},mac=52:54:00:00:00:0${number}`],
@@ -252,14 +269,17 @@ export class KernelLab {
     await waitFor(answers, { timeout: 600, every: 300, what: 'the agent of the lab' });
   }
 
-  /** What a shell script prints there; rejects with its output when it fails. Seconds. */
+  /**
+   * Runs a shell script in the lab VM and returns its output. Rejects with the output if the script fails.
+   * `timeout` is in seconds.
+   */
   run(script: string, timeout = 600): Promise<string> {
     return runInGuest(this.qemu.agentPath, `export PATH=/usr/sbin:/usr/bin:/sbin:/bin\n${script}`, timeout);
   }
 
   /**
-   * Runs a file of test/lab/inside with this machine's Node.js, or those of its tests whose name matches `only`; gives its output,
-   * which also grows in test-output/NAME.log meanwhile. `timeout` in seconds.
+   * Runs a test file of test/lab/inside with the host's Node.js and returns its output. The output is also
+   * streamed to test-output/NAME.log. `only` filters tests by name, and `timeout` is in seconds.
    */
   async runTests(
     name: string,
@@ -275,7 +295,7 @@ export class KernelLab {
     return this.run(`set -o pipefail; cd ${projectRoot} && ${node} 2>&1 | tee ${log}`, options.timeout);
   }
 
-  /** Makes the modules of ZFS known to the guest's kernel. */
+  /** Installs and loads the ZFS modules in the guest. */
   async addZfs(cacheDir: string): Promise<void> {
     const modules = join(await zfsModules(cacheDir, await labImage(cacheDir)), 'modules');
     const target = '/lib/modules/$(uname -r)/updates';

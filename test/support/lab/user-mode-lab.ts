@@ -1,8 +1,8 @@
 /**
- * The system of kernel-lab.ts on a kernel that is a program of this machine (User-Mode Linux): it needs no virtualization and
- * runs programs natively: tests of file servers take a tenth of the time that an emulated processor needs. Starting a program is
- * what costs most here, so that LVM gains less.
- * It has device mapper and the clients and servers of NFS, CIFS and iSCSI, but no ZFS and only one processor.
+ * Runs the system from kernel-lab.ts on User-Mode Linux, a kernel that runs as a host process. It needs no
+ * virtualization and executes programs natively, so file server tests take a tenth of the time they need on
+ * an emulated CPU. LVM tests gain less, because spawning processes is the most expensive operation here. The
+ * kernel has device mapper and the NFS, CIFS and iSCSI clients and servers, but no ZFS and only one CPU.
  */
 import { appendFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
@@ -12,7 +12,10 @@ import { cachedAsset } from '../images/asset-cache.ts';
 import { projectRoot } from '../node/node.ts';
 import { buildQuickFork, bundleInside, labImage } from './kernel-lab.ts';
 
-/** Debian's package, unpacked: usr/bin/linux.uml and usr/lib/uml/modules. */
+/**
+ * Returns the directory of the unpacked Debian package, which contains usr/bin/linux.uml and
+ * usr/lib/uml/modules.
+ */
 async function userModeKernel(cacheDir: string): Promise<string> {
   const show = await run('apt-cache', ['show', '--no-all-versions', 'user-mode-linux']);
   const version = /^Version: (.*)$/m.exec(show.stdout)?.[1] ?? '';
@@ -28,10 +31,10 @@ async function userModeKernel(cacheDir: string): Promise<string> {
   });
 }
 
-/** Before the exit code of the script. */
+/** Marker printed just before the script's exit code. */
 const lastWords = 'The script ended with exit code ';
 
-/** The first process of the system. This machine's files are at /host. */
+/** Returns the init script of the system. It mounts the host's file system at /host. */
 const init = (kernel: string, script: string) => `
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
 mount -t proc proc /proc
@@ -63,15 +66,18 @@ sleep 60
 `;
 
 export interface UserModeOptions {
-  /** Sizes in GiB of empty disks, or files that stay: /dev/ubdb, /dev/ubdc, … */
+  /**
+   * Disks that appear as /dev/ubdb, /dev/ubdc and so on. Each entry is either the size in GiB of an empty
+   * temporary disk or the path of a persistent image.
+   */
   readonly disks: readonly (number | string)[];
-  /** Seconds. */
+  /** Timeout in seconds. */
   readonly timeout: number;
-  /** Called with each line of the output as it comes. */
+  /** Called for each line of output as it arrives. */
   readonly onLine?: (line: string) => void;
 }
 
-/** Boots the system, runs a shell script there and cuts its power; gives what the script printed. */
+/** Boots the system, runs a shell script in it and powers it off. Returns the script's output. */
 export async function runInUserMode(
   cacheDir: string,
   script: string,
@@ -81,7 +87,7 @@ export async function runInUserMode(
   const image = await labImage(cacheDir);
   return runKernel(kernel, options, async (folder) => {
     const steps = init(kernel, script);
-    // The shell reads it from a disk, which has whole sectors.
+    // The shell reads the init script from a block device, so pad the script to whole sectors.
     const first = join(folder, 'init');
     await writeFile(first, steps.padEnd(Math.ceil(Buffer.byteLength(steps) / 512) * 512, '\n'));
     const last = options.disks.length + 1;
@@ -92,7 +98,10 @@ export async function runInUserMode(
   });
 }
 
-/** `prepare` gives the arguments that say which system it is. */
+/**
+ * Runs the kernel and returns its output. `prepare` returns the kernel arguments that select the root file
+ * system and init.
+ */
 async function runKernel(
   kernel: string,
   { disks, timeout, onLine = () => {} }: UserModeOptions,
@@ -121,9 +130,9 @@ async function runKernel(
       onLine(line);
     };
     const options = { timeout: timeout * 1000, env, onLine: take };
-    // It ends with the test, however that ends.
+    // --pdeathsig kills the kernel when the test process exits for any reason.
     await run('setpriv', ['--pdeathsig', 'KILL', program, ...args], options).catch((error: unknown) => {
-      // Some kernels abort once they have switched themselves off.
+      // Some kernels abort after powering off.
       if (!lines.some((line) => line.startsWith(lastWords))) throw error;
     });
     const [output = '', code] = lines.join('\n').split(lastWords);
@@ -135,8 +144,8 @@ async function runKernel(
 }
 
 /**
- * The same kernel on this machine's own files, which it can only read: ready in a second, and no image has to be made. For a few tests of LVM.
- * `name`: a file of test/lab/inside.
+ * Runs the test file `name` from test/lab/inside on User-Mode Linux, with the host's file system as a
+ * read-only root. This boots in a second and needs no image. Used by a few LVM tests.
  */
 export async function runTestsOnOwnFiles(
   cacheDir: string,
@@ -169,7 +178,10 @@ sleep 60
   });
 }
 
-/** Runs a file of test/lab/inside there, as KernelLab.runTests does; the output also grows in test-output/NAME-ONLY.log. */
+/**
+ * Runs a test file from test/lab/inside on User-Mode Linux, like `KernelLab.runTests`. The output is also
+ * streamed to test-output/NAME-ONLY.log.
+ */
 export async function runTestsInUserMode(
   cacheDir: string,
   name: string,

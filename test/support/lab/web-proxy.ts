@@ -1,6 +1,6 @@
 /**
- * A way out of a network namespace for those who fetch packages, and for nothing else: an HTTP proxy in the test's own
- * process, reached through a Unix socket from a listener inside.
+ * An HTTP proxy that lets package downloads leave an otherwise isolated network namespace. The proxy runs in
+ * the test process, and a listener inside the namespace forwards to it over a Unix socket.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -24,7 +24,7 @@ export interface WebProxy {
   close(): Promise<void>;
 }
 
-/** Listens on `port` of every address inside. */
+/** Starts the proxy. It listens on `port` on all addresses inside the namespace. */
 export async function openWebProxy(namespace: NetworkNamespace, port = 3142): Promise<WebProxy> {
   const folder = await mkdtemp('/tmp/ryprx-');
   const path = join(folder, 'proxy');
@@ -50,7 +50,7 @@ export async function openWebProxy(namespace: NetworkNamespace, port = 3142): Pr
 async function close(server: Server, child: ChildProcess, folder: string): Promise<void> {
   server.closeAllConnections();
   server.close();
-  // Who empties the namespace may have killed it before.
+  // The namespace cleanup may have killed the process already.
   if (child.exitCode === null && child.signalCode === null) {
     child.kill('SIGKILL');
     await once(child, 'exit');

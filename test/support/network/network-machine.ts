@@ -1,7 +1,7 @@
 /**
- * A machine whose network a test may change: a network namespace with the real ifupdown2 and an /etc of its own, a network
- * around it with a gateway, and a guest on its bridge. The kernel of the machine below has to do for it: VLANs and bonds
- * are tested in the lab.
+ * A simulated host whose network config a test can change. It consists of a network namespace with the real
+ * ifupdown2 and its own /etc, an external network with a gateway, and a guest on its bridge. It is limited to
+ * the features of the host kernel, so VLANs and bonds are tested in the kernel lab.
  */
 import { existsSync } from 'node:fs';
 import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -14,7 +14,10 @@ import { projectRoot } from '../node/node.ts';
 import { createNamespace, type NetworkNamespace } from './network-namespace.ts';
 import { openPortRelay, type PortRelay } from './port-relay.ts';
 
-/** Bound over the machine's own folders, for the programs of one call only. */
+/**
+ * Command prefix that bind-mounts the machine's private directories over those of the host, for one command
+ * only.
+ */
 const withOwnFiles = [
   'sh',
   '-ec',
@@ -32,19 +35,19 @@ exec "$@"`,
   'sh',
 ];
 
-/** How the machine is configured, and what is around it. */
+/** Network config of the machine and of the external network. */
 export interface NetworkPlan {
-  /** Its /etc/network/interfaces. */
+  /** Content of the machine's /etc/network/interfaces. */
   readonly interfaces: string;
-  /** Ports that have a cable to the network around it, where they end in out0, out1, … */
+  /** Ports connected to the external network. Their peers there are named out0, out1, … */
   readonly ports: readonly string[];
-  /** Lines of `ip -batch` for the network around it, which has the gateway 198.51.100.1. */
+  /** `ip -batch` lines that configure the external network, whose gateway is 198.51.100.1. */
   readonly around: readonly string[];
-  /** Connects the guest's device veth900i0, as the product would. Lines of a shell script. */
+  /** Shell script that attaches the guest's device veth900i0, as Ryokan would. */
   readonly connectGuest: string;
-  /** The address of the guest. */
+  /** IP address of the guest. */
   readonly guest: string;
-  /** Debian packages that only this machine has, their dependencies included that are missing here. */
+  /** Debian packages to provide only to this machine, including any dependencies that the host lacks. */
   readonly packages?: readonly string[];
 }
 
@@ -67,13 +70,17 @@ iface vmbr0 inet static
 export const onePort: NetworkPlan = {
   interfaces,
   ports: ['eno1', 'eno2'],
-  // Nothing is plugged into the second port: by way of it the two machines would still hear each other.
+  // Leave the second port unplugged. Otherwise the machine and the external network could still reach each
+  // other through it.
   around: ['address add 198.51.100.1/24 dev out0', 'link set out1 down'],
   connectGuest: 'ip link set veth900i0 master vmbr0 up',
   guest: '198.51.100.20/24',
 };
 
-/** The packages' files: installed they would replace the network management of the machine that runs the tests. */
+/**
+ * Downloads and extracts packages, and returns their directory. Installing them would replace the network
+ * management of the test host.
+ */
 export async function packageFiles(names: readonly string[]): Promise<string> {
   const { stdout } = await run('apt-cache', ['show', '--no-all-versions', ...names]);
   const versions = [...stdout.matchAll(/^Version: (.*)$/gm)].map(([, version]) => version);
@@ -84,7 +91,7 @@ export async function packageFiles(names: readonly string[]): Promise<string> {
       await run('apt-get', ['download', ...names], { cwd: directory, timeout: 120_000 });
       for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb')))
         await run('dpkg-deb', ['--extract', join(directory, name), directory]);
-      // On an installed system these are links into /usr.
+      // On an installed system, these directories are symlinks into /usr.
       for (const name of ['bin', 'sbin', 'lib'].filter((one) => existsSync(join(directory, one))))
         await cp(join(directory, name), join(directory, 'usr', name), { recursive: true });
       const script = join(directory, 'usr/share/ifupdown2/__main__.py');
@@ -93,7 +100,10 @@ export async function packageFiles(names: readonly string[]): Promise<string> {
   });
 }
 
-/** Keeps the change on trial as the Web UI does: until the call comes over a connection that is newer than the change. */
+/**
+ * Confirms the network change that is on trial. Like the Web UI, retries until the request uses a connection
+ * that was opened after the change.
+ */
 export async function keepNetwork(admin: ApiSession, code?: string): Promise<void> {
   const path = '/nodes/machine/network/pending-change';
   for (;;) {
@@ -115,7 +125,7 @@ export class NetworkMachine {
   #relay: PortRelay | undefined;
 
   private constructor(
-    /** All files of the machine. */
+    /** Directory that holds all files of the machine. */
     readonly folder: string,
     private readonly plan: NetworkPlan,
     [inside, outside, guest]: readonly [NetworkNamespace, NetworkNamespace, NetworkNamespace],
@@ -127,7 +137,7 @@ export class NetworkMachine {
     return join(this.folder, 'data');
   }
 
-  /** The machine's /etc/network/interfaces. */
+  /** Path of the machine's /etc/network/interfaces. */
   get interfaces(): string {
     return join(this.folder, 'etc/network/interfaces');
   }
@@ -155,7 +165,7 @@ export class NetworkMachine {
     return NetworkMachine.boot(folder, plan);
   }
 
-  /** The machine with the files in `folder`, as it comes up after a boot. */
+  /** Brings up a machine from the files in `folder`, as if it had just booted. */
   static async boot(folder: string, plan: NetworkPlan): Promise<NetworkMachine> {
     await rm(join(folder, 'run'), { recursive: true, force: true });
     await mkdir(join(folder, 'run'));
@@ -175,20 +185,20 @@ export class NetworkMachine {
     }
     for (const line of plan.around) await outside.run('ip', ...line.split(' '));
     await this.run('ifreload', '-a');
-    // What a container's network device looks like.
+    // Simulate the network device of a container.
     await cable('veth900i0', guest, 'eth0');
     await guest.run('ip', 'address', 'add', plan.guest, 'dev', 'eth0');
     await guest.run('ip', 'link', 'set', 'eth0', 'up');
     await inside.run('sh', '-ec', plan.connectGuest);
   }
 
-  /** Runs a program on the machine, with its /etc. */
+  /** Runs a program on the machine, with the machine's own /etc. */
   run(program: string, ...args: string[]): Promise<string> {
     const [first = '', ...own] = withOwnFiles;
     return this.inside.run(first, ...own, this.folder, program, ...args);
   }
 
-  /** Starts the node; resolves with a session that comes over the network around the machine. */
+  /** Starts the node and returns an admin session that connects through the external network. */
   async startNode(): Promise<ApiSession> {
     const command = ['up', '--data', this.dataDir, '--node', 'machine', '--port', '8006', '--detach'];
     const checkout = process.env.RYOKAN_TEST_CHECKOUT ?? projectRoot;
@@ -197,7 +207,7 @@ export class NetworkMachine {
     return logIn(this.url, 'admin@pve', await this.adminPassword());
   }
 
-  /** Of the Web UI, by way of the network around the machine. */
+  /** URL of the Web UI, reached through the external network. */
   get url(): string {
     return `https://127.0.0.1:${this.#relay?.port}`;
   }
@@ -206,7 +216,7 @@ export class NetworkMachine {
     return (await readFile(join(this.dataDir, 'initial-admin-password'), 'utf8')).trim();
   }
 
-  /** Ends what runs there, and removes it. */
+  /** Kills all processes of the machine and removes its namespaces and files. */
   async remove(): Promise<void> {
     await this.#relay?.close();
     for (const namespace of [this.inside, this.outside, this.guest]) {
@@ -215,7 +225,7 @@ export class NetworkMachine {
         try {
           process.kill(Number(pid), 'SIGKILL');
         } catch {
-          // It ended in between.
+          // The process has already exited.
         }
       }
       await namespace.remove();

@@ -1,15 +1,18 @@
-/** NetworkManager, netplan and systemd-networkd as programs of a NetworkMachine, which has no systemd. */
+/**
+ * Support for running NetworkManager, netplan and systemd-networkd on a `NetworkMachine`, which has no
+ * systemd.
+ */
 import { hostDebian } from '../images/debian-packages.ts';
 
-/** For NetworkPlan.packages. */
+/** Packages to pass as `NetworkPlan.packages`. */
 export const managerPackages = [
   ...['network-manager', 'libnm0', 'libmm-glib0', 'libndp0', 'libteamdctl0', 'isc-dhcp-client'],
   ...['netplan.io', hostDebian.suite === 'bookworm' ? 'libnetplan0' : 'libnetplan1'],
 ];
 
 /**
- * A program for the machine's folder bin. It starts and stops the services, and remembers which of them start at a boot. Without
- * udev they want a /sys that cannot be written, as in a container.
+ * Fake `systemctl` for the machine's bin directory. It starts and stops the services and records which ones
+ * are enabled. Without udev, the services need a read-only /sys, as in a container.
  */
 export const systemctl = `#!/bin/sh
 command=$1

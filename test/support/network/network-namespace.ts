@@ -1,13 +1,14 @@
 /**
- * Network namespaces of a test's own. Whatever is made inside (bridges, taps, nftables rules, DHCP servers) leaves the
- * host's network alone, and goes when the namespace goes.
+ * Private network namespaces for tests. Bridges, taps, nftables rules and DHCP servers created inside do not
+ * affect the host network and go away with the namespace.
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 
 /**
- * `ip netns exec` gives a program another /sys, without control groups. The script mounts them as the machine has them.
+ * Returns a command prefix that recreates the host's cgroup mounts. `ip netns exec` mounts a fresh /sys that
+ * has no cgroups.
  */
 function withControlGroups(): string[] {
   const mounts = readFileSync('/proc/self/mounts', 'utf8')
@@ -32,18 +33,18 @@ export class NetworkNamespace {
     this.#controlGroups = controlGroups;
   }
 
-  /** Put before a program and its arguments to run it inside. */
+  /** Command prefix that runs a program inside the namespace. */
   get prefix(): string[] {
     return ['ip', 'netns', 'exec', this.name, ...(this.#controlGroups ? withControlGroups() : [])];
   }
 
-  /** Runs a program inside; gives its standard output. */
+  /** Runs a program inside the namespace and returns its stdout. */
   async run(program: string, ...args: string[]): Promise<string> {
     const [first = '', ...rest] = [...this.prefix, program, ...args];
     return (await run(first, rest, { timeout: 600_000 })).stdout;
   }
 
-  /** Pings an address from inside; true when the answer came within 5 s. */
+  /** Pings an address from inside the namespace. Returns true if it replies within 5 s. */
   async pings(address: string): Promise<boolean> {
     return this.run('busybox', 'ping', '-c', '1', '-W', '5', address).then(
       () => true,
@@ -51,13 +52,13 @@ export class NetworkNamespace {
     );
   }
 
-  /** Removes the name; devices inside go with the last process that runs there. */
+  /** Deletes the namespace's name. Its devices are removed when the last process inside exits. */
   async remove(): Promise<void> {
     await run('ip', ['netns', 'delete', this.name]);
   }
 }
 
-/** A new namespace that has only `lo`, up. */
+/** Creates a namespace whose only interface is `lo`, which is up. */
 export async function createNamespace({ controlGroups = false } = {}): Promise<NetworkNamespace> {
   const namespace = new NetworkNamespace(`ryt-${randomBytes(3).toString('hex')}`, controlGroups);
   await run('ip', ['netns', 'add', namespace.name]);

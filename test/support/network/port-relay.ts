@@ -1,6 +1,7 @@
 /**
- * Reaches a TCP port inside a network namespace from outside without any network between the two: a listener here on
- * 127.0.0.1, a Unix socket (those know no network namespaces), a small relay process inside.
+ * Exposes a TCP port inside a network namespace without setting up a network link. A listener on 127.0.0.1
+ * forwards connections over a Unix socket, which is not confined to a network namespace, to a small relay
+ * process inside.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +10,7 @@ import { type AddressInfo, createConnection, createServer, type Server, type Soc
 import { join } from 'node:path';
 import type { NetworkNamespace } from './network-namespace.ts';
 
-/** Runs inside: each connection on the Unix socket becomes one to the port. */
+/** Script that runs inside the namespace and forwards each Unix socket connection to the TCP port. */
 const relayProgram = `
 const net = require('node:net');
 const [path, port, host] = process.argv.slice(1);
@@ -22,7 +23,7 @@ net.createServer({ allowHalfOpen: true }, (near) => {
 `;
 
 export class PortRelay {
-  /** Port on 127.0.0.1 outside. */
+  /** Listening port on 127.0.0.1, outside the namespace. */
   readonly port: number;
   readonly #server: Server;
   readonly #child: ChildProcess;
@@ -48,7 +49,10 @@ export class PortRelay {
   }
 }
 
-/** Opens the way to `port` of `host` as `namespace` reaches it; the port need not be served yet. */
+/**
+ * Starts a relay to `host` and `port` as seen from inside `namespace`. The target does not have to be
+ * listening yet.
+ */
 export async function openPortRelay(
   namespace: NetworkNamespace,
   port: number,

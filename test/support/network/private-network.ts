@@ -1,4 +1,4 @@
-/** A network namespace with a bridge and a DHCP server on it, for guests started without the product. */
+/** A network namespace with a bridge and a DHCP server, for guests that are started without Ryokan. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -24,13 +24,16 @@ export class PrivateNetwork {
     this.#dnsmasq = dnsmasq;
   }
 
-  /** Makes a tap device on the bridge, for `-netdev tap,ifname=…,script=no,downscript=no`. */
+  /** Creates a tap device on the bridge, for use with `-netdev tap,ifname=…,script=no,downscript=no`. */
   async addTap(name: string): Promise<void> {
     await this.namespace.run('ip', 'tuntap', 'add', 'dev', name, 'mode', 'tap');
     await this.namespace.run('ip', 'link', 'set', name, 'master', bridge, 'up');
   }
 
-  /** Addresses that dnsmasq has given out. Its lines: expiry, MAC, address, host name, client id. */
+  /**
+   * Returns the leases that dnsmasq has issued. Each line of its lease file has the fields expiry, MAC,
+   * address, host name and client ID.
+   */
   async leases(): Promise<DhcpLease[]> {
     const text = await readFile(leaseFile(this.#directory), 'utf8').catch(() => '');
     return text
@@ -52,7 +55,7 @@ export class PrivateNetwork {
 
 const leaseFile = (directory: string): string => join(directory, 'leases');
 
-/** Namespace, bridge `br0` with 10.86.0.1/24 and DHCP from .100 to .199. */
+/** Creates a namespace with the bridge `br0` at 10.86.0.1/24 and a DHCP range of .100 to .199. */
 export async function createPrivateNetwork(): Promise<PrivateNetwork> {
   const namespace = await createNamespace();
   const directory = await mkdtemp('/tmp/rynet-');

@@ -1,4 +1,6 @@
-/** A logged-in caller of a node's REST API: by ticket, as the Web UI, or by API token. */
+/**
+ * Authenticated client for the REST API of a node. It uses either a ticket, like the Web UI, or an API token.
+ */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -14,7 +16,7 @@ import {
 } from './http-client.ts';
 import { waitFor } from './wait.ts';
 
-/** A call that did not answer with 200. */
+/** Thrown when an API call returns a status other than 200. */
 export class CallError extends Error {
   readonly status: number;
   readonly reason: string;
@@ -33,7 +35,7 @@ export type Verb = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
 export interface TaskEnd {
   readonly upid: string;
-  /** `OK`, `WARNINGS: N` or the error's text. */
+  /** `OK`, `WARNINGS: N` or the error message. */
   readonly exitstatus: string;
   readonly log: readonly string[];
 }
@@ -47,12 +49,12 @@ export class ApiSession {
     this.#headers = headers;
   }
 
-  /** Headers that identify the caller, for requests made by other means. */
+  /** Authentication headers, for requests that are sent with another client. */
   get headers(): Readonly<Record<string, string>> {
     return this.#headers;
   }
 
-  /** Calls `path` (below /api2/json); gives the answer, whatever its status. */
+  /** Sends a request to `path` below /api2/json. Returns the response regardless of its status. */
   answer(verb: Verb, path: string, parameters: Parameters = {}): Promise<Answer> {
     const form = formOf(parameters);
     const inBody = verb === 'POST' || verb === 'PUT';
@@ -66,7 +68,7 @@ export class ApiSession {
     });
   }
 
-  /** Calls `path` and gives `data`. Rejects with CallError for every status but 200. */
+  /** Calls `path` and returns the `data` field. Rejects with `CallError` unless the status is 200. */
   async call<T = unknown>(verb: Verb, path: string, parameters?: Parameters): Promise<T> {
     const answer = await this.answer(verb, path, parameters);
     if (answer.status === 200) return jsonOf<T>(answer).data;
@@ -78,7 +80,7 @@ export class ApiSession {
     return this.call<T>('GET', path, parameters);
   }
 
-  /** Calls a method that answers with a UPID and waits for the task; rejects unless it ended with OK. */
+  /** Calls a method that returns a UPID and waits for the task. Rejects unless the task ends with OK. */
   async run(verb: Verb, path: string, parameters?: Parameters, timeout = 60): Promise<TaskEnd> {
     const end = await this.taskEnd(await this.call<string>(verb, path, parameters), timeout);
     if (end.exitstatus !== 'OK') {
@@ -87,7 +89,7 @@ export class ApiSession {
     return end;
   }
 
-  /** Waits until a task has ended, well or badly. `timeout` in seconds. */
+  /** Waits until a task has finished, successfully or not. `timeout` is in seconds. */
   async taskEnd(upid: string, timeout = 60): Promise<TaskEnd> {
     const node = upid.split(':')[1] ?? '';
     const path = `/nodes/${node}/tasks/${encodeURIComponent(upid)}`;
@@ -102,7 +104,7 @@ export class ApiSession {
     return { upid, exitstatus, log: log.map((line) => line.t) };
   }
 
-  /** Uploads a file; gives the answer with the UPID, or the refusal. */
+  /** Uploads a buffer as a file. Returns the response, which contains the UPID or an error. */
   async upload(
     path: string,
     fileName: string,
@@ -117,7 +119,7 @@ export class ApiSession {
     });
   }
 
-  /** Uploads a file of this machine, read as it is sent; gives the answer with the UPID, or the refusal. */
+  /** Uploads a local file as a stream. Returns the response, which contains the UPID or an error. */
   async uploadFile(
     path: string,
     file: string,
@@ -152,7 +154,7 @@ async function* inOrder(head: Buffer, file: AsyncIterable<Buffer>, tail: Buffer)
   yield tail;
 }
 
-/** Logs in with a password; the session carries ticket and CSRF token. */
+/** Logs in with a password. The returned session sends the ticket and the CSRF token. */
 export async function logIn(url: string, username: string, password: string): Promise<ApiSession> {
   const anonymous = new ApiSession(url, {});
   try {
@@ -173,7 +175,7 @@ export async function logIn(url: string, username: string, password: string): Pr
   }
 }
 
-/** A session by API token, `user@realm!id=secret`. */
+/** Creates a session from an API token of the form `user@realm!id=secret`. */
 export function tokenSession(url: string, token: string): ApiSession {
   return new ApiSession(url, { Authorization: `PVEAPIToken=${token}` });
 }

@@ -1,9 +1,12 @@
-/** Documents of a node's store changed past the API, as an editor or a restored backup of the store does. */
+/**
+ * Edits documents in a node's config store directly, bypassing the API, as a manual edit or a restored backup
+ * of the store would.
+ */
 import { join } from 'node:path';
 import { openSqliteStore } from '../../../packages/server/src/config-store/sqlite/store.ts';
 import type { TestNode } from './node.ts';
 
-/** `path` as in the store: `nodes/NODE/lxc/100.conf`. */
+/** Rewrites a document with `edit`. `path` is a store path such as `nodes/NODE/lxc/100.conf`. */
 export async function editStored(
   node: TestNode,
   path: string,

@@ -1,8 +1,8 @@
 /**
- * Loaded into the processes of a test node before their own code (see faults.ts), so that a task can be broken at each
- * of its steps. It acts in worker processes only, and there from the moment in which a job comes and while there is a
- * plan. A step is what leaves the process: a QMP command, a program, a change of an image's file, a commit to the
- * configuration. The same step again, as in a loop that waits, counts once.
+ * Preload script for the processes of a test node (see faults.ts) that can inject a fault at any step of a
+ * task. It is active only in worker processes, after they receive a job and while a fault plan exists. A step
+ * is an external side effect: a QMP command, a spawned program, a change to an image file or a config commit.
+ * Consecutive identical steps, as in a polling loop, count as one.
  */
 import childProcess, { type ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
@@ -21,7 +21,7 @@ let last = '';
 let broken = false;
 const seen = new Map<string, number>();
 
-/** Counts a step; says what shall go wrong with it. */
+/** Records a step and returns the fault to inject at it, if any. */
 function faultAt(name: string): FaultAction | undefined {
   if (!hasJob) return undefined;
   let plan: FaultPlan;
@@ -46,11 +46,10 @@ function faultAt(name: string): FaultAction | undefined {
   return action;
 }
 
-/** Milliseconds. */
 const stallTime = 1000;
 
 const die = () => process.kill(process.pid, 'SIGKILL');
-/** As when somebody stops the task. */
+/** Simulates a user stopping the task. */
 const cancel = () => process.kill(process.pid, 'SIGTERM');
 const injected = (name: string) => Object.assign(new Error(`injected at ${name}`), { code: 'EIO' });
 
@@ -81,7 +80,7 @@ function watchQmp(socket: Socket): void {
 }
 
 const { connect } = net;
-/** Workers connect by path alone. */
+/** Only the path overload is needed, because workers always connect by socket path. */
 net.connect = ((path: string) => {
   const socket = connect(path);
   if (path.endsWith('.qmp')) watchQmp(socket);
@@ -110,7 +109,7 @@ childProcess.spawn = ((program: string, args: string[], options: object): ChildP
 }) as typeof childProcess.spawn;
 
 type FileFunction = (path: string, ...rest: unknown[]) => Promise<unknown>;
-/** Changes of images and of the socket through which memory goes. */
+/** Paths at which file changes count as steps: disk images, and the socket that transfers VM memory. */
 const watched = /\/images\/|\.state$/;
 const files = fs.promises as unknown as Record<string, FileFunction>;
 for (const name of ['link', 'mkdir', 'open', 'rename', 'rm', 'rmdir', 'unlink', 'chown', 'chmod']) {
@@ -151,7 +150,10 @@ function watchCommits(database: Database): void {
 
 const { construct } = Reflect;
 
-/** The methods of SQLite's class are fixed, but its package makes every database by this function. */
+/**
+ * The methods of the SQLite class cannot be patched, but its package creates every database through
+ * `Reflect.construct`. This wrapper hooks each new instance.
+ */
 function constructWatched(
   target: new (...args: never[]) => object,
   args: ArrayLike<unknown>,

@@ -1,6 +1,7 @@
 /**
- * Breaks a task of a test node at one of its steps: `const faults = await prepareFaults()`, a node started with
- * `faults.env`, then `faults.arm(n, action)` before the call. What counts as a step stands in fault-preload.ts.
+ * Injects a fault into one step of a task on a test node. Call `const faults = await prepareFaults()`, start
+ * a node with `faults.env`, and call `faults.arm(n, action)` before the request. fault-preload.ts defines
+ * what counts as a step.
  */
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,32 +9,44 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 /**
- * What goes wrong at a step: it fails; the connection breaks; the task is stopped as it begins, and it is carried out, or
- * takes its time before it is (a QMP command only); the worker is killed before it, or after it and before anything else.
+ * Faults that can be injected at a step:
+ * - `fail`: the step fails.
+ * - `cut`: the connection drops.
+ * - `stall`: like `cancel`, but the step is delayed (QMP commands only).
+ * - `cancel`: the task is stopped as the step begins, and the step still runs.
+ * - `kill`: the worker is killed before the step.
+ * - `kill-after`: the worker is killed right after the step.
  */
 export const faultActions = ['fail', 'cut', 'stall', 'cancel', 'kill', 'kill-after'] as const;
-/** `halt`: the worker stands still before a program until somebody kills it or sends SIGCONT. */
+/** `halt` suspends the worker before it spawns a program, until it is killed or receives SIGCONT. */
 export type FaultAction = (typeof faultActions)[number] | 'halt';
 
 export interface FaultPlan {
-  /** Another one for each plan: steps are counted from its beginning. */
+  /** Unique ID of the plan. The step counter resets when the ID changes. */
   readonly id: string;
-  /** Its number, from 1, or its name, such as `commit`; the second of that name is `commit (2)`. */
+  /**
+   * Step number, starting at 1, or step name such as `commit`. The second step with that name is
+   * `commit (2)`.
+   */
   readonly step: number | string;
   readonly action: FaultAction;
 }
 
 export interface Faults {
-  /** For the node. */
+  /** Environment variables to start the node with. */
   readonly env: Readonly<Record<string, string>>;
   arm(step: FaultPlan['step'], action: FaultAction): Promise<void>;
-  /** Ends the plan; gives the name of the step that was broken, undefined when the task did not come to it. */
+  /**
+   * Removes the plan. Returns the name of the step at which the fault was injected, or undefined if the task
+   * never reached it.
+   */
   disarm(): Promise<string | undefined>;
   remove(): Promise<void>;
 }
 
 export async function prepareFaults(): Promise<Faults> {
-  // Readable for the gateway, which is not root and loads it as well.
+  // The gateway also loads the preload script and does not run as root, so the directory must be
+  // world-readable.
   const folder = await mkdtemp('/tmp/ryf-');
   await chmod(folder, 0o755);
   const preload = join(folder, 'preload.cjs');

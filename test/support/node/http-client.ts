@@ -1,6 +1,6 @@
 /**
- * A small HTTPS client for tests: it gives what clients of the public API look at (status, reason phrase, headers,
- * exact body) and takes nothing for granted. Certificates are not checked: a test node signs its own.
+ * Minimal HTTPS client for tests. It returns the raw status, reason phrase, headers and body that API clients
+ * depend on, without interpreting them. Certificates are not verified, because test nodes sign their own.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { Agent, request } from 'node:https';
@@ -26,24 +26,24 @@ export interface RequestOptions {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Buffer | string | Readable;
-  /** Milliseconds for the whole exchange; default 60 s. */
+  /** Request timeout in ms. Defaults to 60 s. */
   readonly timeout?: number;
 }
 
-/** Values of a call's parameters; an array becomes a repeated key, a boolean 1 or 0. */
+/** Request parameters. An array is sent as a repeated key, and a boolean as 1 or 0. */
 export type Parameters = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 
-/** One origin, with connections that are kept and used again. */
+/** Client for a single origin, with keep-alive connections. */
 export class HttpClient {
   readonly url: string;
   readonly #agent = new Agent({ keepAlive: true, rejectUnauthorized: false });
 
-  /** `url`: scheme, host and port. */
+  /** `url` is the origin: scheme, host and port. */
   constructor(url: string) {
     this.url = url;
   }
 
-  /** Sends one request. An error status is an answer like any other; rejects only when there is no answer. */
+  /** Sends a request. Resolves for any status code, and rejects only if no response arrives. */
   send(path: string, options: RequestOptions = {}): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const message = request(
@@ -74,7 +74,8 @@ export class HttpClient {
       );
       const { body } = options;
       if (body === undefined || typeof body === 'string' || Buffer.isBuffer(body)) message.end(body);
-      // An early answer (a refusal) closes the request in the middle: that is no failure of the exchange.
+      // The server may reject an upload early and close the request mid-body. That is not a failure, so
+      // ignore the pipeline error.
       else pipeline(body, message).catch(() => {});
     });
   }
@@ -102,7 +103,7 @@ export function formOf(parameters: Parameters): string {
 const textOf = (value: unknown): string =>
   typeof value === 'boolean' ? String(Number(value)) : String(value);
 
-/** The body as JSON; a clear error when it is none. */
+/** Parses the response body as JSON. Throws a descriptive error if it is not valid JSON. */
 export function jsonOf<T>(answer: Answer): Envelope<T> {
   const text = answer.body.toString('utf8');
   try {
@@ -113,13 +114,13 @@ export function jsonOf<T>(answer: Answer): Envelope<T> {
 }
 
 export interface FilePart {
-  /** Field name; `filename` for uploads of the public API. */
+  /** Form field name. The public API uses `filename` for uploads. */
   readonly field: string;
   readonly fileName: string;
   readonly content: Buffer;
 }
 
-/** A multipart/form-data body: fields first, then the file, as clients of the public API send it. */
+/** Builds a multipart/form-data body with the fields first and the file last, as API clients send it. */
 export function multipartOf(fields: Readonly<Record<string, string>>, file?: FilePart): MultipartBody {
   const boundary = 'ryokan-test-boundary-7MA4YWxkTrZu0gW';
   const parts: Buffer[] = Object.entries(fields).map(([name, value]) =>

@@ -2,8 +2,8 @@ import { isAlive } from '../../../packages/server/src/host/process/procfs.ts';
 import { sleep, waitFor } from './wait.ts';
 
 /**
- * Kills the worker of a task. It may be through with it already and wait for the next one: resolves when the daemon has
- * had the time to notice, so that it gives it none.
+ * Kills the worker process of a task. The worker may already be idle and waiting for its next task, so this
+ * also gives the daemon time to notice the exit. Otherwise the daemon could assign a task to the dead worker.
  */
 export async function killWorker(upid: string): Promise<void> {
   const worker = Number.parseInt(upid.split(':')[2] ?? '', 16);

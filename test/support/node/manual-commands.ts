@@ -1,11 +1,14 @@
-/** The commands in code blocks of docs/guide, as a reader would type them. */
+/** Extracts the commands from the code blocks in docs/guide, as a reader would type them. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const folder = join(import.meta.dirname, '../../../docs/guide');
 const program = /^(sudo |\.\/ryokan |(ryokan|qm|qmrestore|pct|vzdump|pve[a-z]+) )/;
 
-/** Commands of a page by its name without ending, those of both languages, each once. */
+/**
+ * Returns the distinct commands of each guide page across both languages, keyed by page name without the
+ * extension.
+ */
 export function manualCommands(): ReadonlyMap<string, readonly string[]> {
   const pages = new Map<string, string[]>();
   for (const name of readdirSync(folder).sort()) {
@@ -18,7 +21,10 @@ export function manualCommands(): ReadonlyMap<string, readonly string[]> {
   return pages;
 }
 
-/** Lines that end in a backslash go on in the next one; comments behind a command are left out. */
+/**
+ * Returns the commands in the code blocks of `markdown`. Joins backslash continuations and strips trailing
+ * comments.
+ */
 export function commandsIn(markdown: string): string[] {
   const blocks = [...markdown.matchAll(/^( *)```\w*\n([\s\S]*?)^\1```/gm)].map(([, , block = '']) => block);
   return blocks

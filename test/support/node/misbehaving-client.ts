@@ -1,6 +1,7 @@
 /**
- * Clients that do not keep to the rules: they send slowly, stop in the middle, promise more than they send, or send far
- * too much. Written on a raw TLS socket, because an HTTP library would mend what these tests want broken.
+ * Misbehaving HTTP clients that send slowly, stop partway, send less than they announced, or send far too
+ * much. They use a raw TLS socket, because an HTTP library would correct the errors that these tests depend
+ * on.
  */
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
@@ -8,13 +9,13 @@ import { sleep } from './wait.ts';
 
 export interface RawConnection {
   readonly socket: TLSSocket;
-  /** All that came so far. */
+  /** Returns all data received so far. */
   received(): string;
-  /** Resolves with all that came when the server has closed; rejects after `seconds`. */
+  /** Resolves with all received data once the server closes the connection. Rejects after `seconds`. */
   closed(seconds: number): Promise<string>;
 }
 
-/** Opens a TLS connection to the node. Errors of the socket (a reset) count as its end. */
+/** Opens a TLS connection to the node. A socket error, such as a reset, is treated as a close. */
 export async function openRaw(port: number, host = '127.0.0.1'): Promise<RawConnection> {
   const socket = connect({ port, host, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] });
   const chunks: Buffer[] = [];
@@ -43,7 +44,10 @@ export async function openRaw(port: number, host = '127.0.0.1'): Promise<RawConn
   };
 }
 
-/** Head of a request. `length` is what the client claims, whatever it sends after. */
+/**
+ * Builds the request line and headers. The headers may declare any length, regardless of what the client
+ * sends afterward.
+ */
 export function requestHead(
   method: string,
   path: string,
@@ -56,8 +60,8 @@ export function requestHead(
 }
 
 /**
- * Sends `total` zero bytes in pieces of 1 MiB until all are sent or the server closes. Resolves with how many went out,
- * which is more than the server read: the kernel's buffers hold some.
+ * Sends `total` zero bytes in 1 MiB chunks, stopping early if the server closes the connection. Returns the
+ * number of bytes sent, which is more than the server has read because the kernel buffers some of them.
  */
 export async function sendZeros(connection: RawConnection, total: number): Promise<number> {
   const piece = Buffer.alloc(1024 * 1024);
@@ -66,13 +70,17 @@ export async function sendZeros(connection: RawConnection, total: number): Promi
   while (sent < total && socket.writable) {
     const part = piece.subarray(0, Math.min(piece.length, total - sent));
     sent += part.length;
-    // Called when the piece is out, and also when the server has closed and it never will be.
+    // The callback runs when the chunk has been written, and also when the write fails because the server
+    // closed the connection.
     await new Promise<void>((resolve) => socket.write(part, () => resolve()));
   }
   return sent;
 }
 
-/** Sends text one byte each `interval` milliseconds until it is out or the server closes; gives the bytes sent. */
+/**
+ * Sends `text` at one byte every `interval` milliseconds, stopping early if the server closes the connection.
+ * Returns the number of bytes sent.
+ */
 export async function sendSlowly(connection: RawConnection, text: string, interval: number): Promise<number> {
   let sent = 0;
   for (const byte of Buffer.from(text)) {

@@ -1,6 +1,6 @@
 /**
- * A running node of this checkout for tests: started by `./ryokan up` as a person would, with all its state in a folder
- * of its own, and stopped with everything that it left running.
+ * Runs a node from this checkout for tests. The node is started with `./ryokan up` and keeps all its state in
+ * its own directory. Stopping it also kills everything that it left running.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -20,26 +20,28 @@ import { sleep } from './wait.ts';
 export const projectRoot = resolve(fileURLToPath(new URL('../../..', import.meta.url)));
 
 export interface NodeOptions {
-  /** Node name; default `test1`. */
+  /** Node name. Defaults to `test1`. */
   readonly name?: string;
-  /** Existing state to start on; default a new folder, removed by `stop`. */
+  /** Existing data directory to start from. By default, a new directory is created, which `stop` removes. */
   readonly dataDir?: string;
-  /** Checkout whose `./ryokan` is run; default RYOKAN_TEST_CHECKOUT, else this one. */
+  /** Checkout whose `./ryokan` is run. Defaults to `RYOKAN_TEST_CHECKOUT`, or else this checkout. */
   readonly checkout?: string;
   /**
-   * Runs the node in a network namespace of its own and makes the NAT bridge vmbr0 there. `url` is reachable from
-   * outside all the same.
+   * Runs the node in its own network namespace and creates the NAT bridge vmbr0 there. `url` remains
+   * reachable from the host.
    */
   readonly natBridge?: boolean;
-  /** With `natBridge`: its containers have control groups all the same. */
+  /** With `natBridge`, mounts cgroups in the namespace so that containers can use them. */
   readonly controlGroups?: boolean;
-  /** Environment of the node's processes, beside the test's own. */
+  /** Additional environment variables for the node's processes. */
   readonly env?: Readonly<Record<string, string>>;
-  /** More arguments for `./ryokan up`. */
+  /** Additional arguments for `./ryokan up`. */
   readonly args?: readonly string[];
 }
 
-/** Seconds that the first `./ryokan up` of a checkout may take: it installs and builds what is missing. */
+/**
+ * Timeout for `./ryokan up`. It is long because the first run in a checkout installs dependencies and builds.
+ */
 const startLimit = 600;
 
 interface Parts {
@@ -49,7 +51,7 @@ interface Parts {
   readonly checkout: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** Port that the node listens on, inside its namespace. */
+  /** Port that the node listens on inside its namespace. */
   readonly innerPort: number;
   readonly namespace?: NetworkNamespace;
   readonly relay?: PortRelay;
@@ -67,12 +69,12 @@ export class TestNode {
     return this.#parts.name;
   }
 
-  /** Everything the node keeps; architecture.md lists what is where. */
+  /** Data directory of the node. architecture.md describes its layout. */
   get dataDir(): string {
     return this.#parts.dataDir;
   }
 
-  /** Port on 127.0.0.1 as seen by the test. */
+  /** Port on 127.0.0.1 at which the test reaches the node. */
   get port(): number {
     return this.#parts.relay?.port ?? this.#parts.innerPort;
   }
@@ -81,46 +83,49 @@ export class TestNode {
     return `https://127.0.0.1:${this.port}`;
   }
 
-  /** Network namespace of the node and its guests; only with `natBridge`. */
+  /** Network namespace of the node and its guests. Throws unless the node was started with `natBridge`. */
   get namespace(): NetworkNamespace {
     if (!this.#parts.namespace) throw new Error('this test node shares the network of the host');
     return this.#parts.namespace;
   }
 
-  /** Base path of this node's own methods. */
+  /** API base path of this node. */
   get path(): string {
     return `/nodes/${this.name}`;
   }
 
-  /** Password of admin@pve, as the first start wrote it. */
+  /** Returns the password of admin@pve that was generated at the first start. */
   async adminPassword(): Promise<string> {
     return (await readFile(join(this.dataDir, 'initial-admin-password'), 'utf8')).trim();
   }
 
-  /** A session of admin@pve. Closed with the node. */
+  /** Logs in as admin@pve. The session is closed when the node stops. */
   async admin(): Promise<ApiSession> {
     const session = await logIn(this.url, 'admin@pve', await this.adminPassword());
     this.#sessions.push(session);
     return session;
   }
 
-  /** Socket of a guest: qmp, event, vnc, qga, serial0. */
+  /** Returns the path of a VM socket. `kind` is qmp, event, vnc, qga or serial0. */
   guestSocket(vmid: number, kind: string): string {
     return join(this.dataDir, 'run/qemu', `${vmid}.${kind}`);
   }
 
-  /** Pid of a running guest's QEMU, from its pid file. */
+  /** Returns the PID of a running VM's QEMU process, read from its PID file. */
   async guestPid(vmid: number): Promise<number | undefined> {
     const text = await readFile(this.guestSocket(vmid, 'pid'), 'utf8').catch(() => '');
     return text === '' ? undefined : Number.parseInt(text, 10);
   }
 
-  /** Runs the command line client on this node: `node.cli('qm', 'list')`. Rejects with ExecError. */
+  /**
+   * Runs the CLI against this node, as in `node.cli('qm', 'list')`. Rejects with `ExecError` if the command
+   * fails.
+   */
   cli(...args: string[]): Promise<RunResult> {
     return this.cliWith({}, ...args);
   }
 
-  /** Like `cli`; `okCodes` are exit codes that the test expects, `timeout` milliseconds. */
+  /** Like `cli`, with options. `okCodes` lists the expected exit codes, and `timeout` is in ms. */
   cliWith(
     options: { readonly okCodes?: readonly number[]; readonly timeout?: number },
     ...args: string[]
@@ -132,13 +137,16 @@ export class TestNode {
     });
   }
 
-  /** Defines a storage as root@pam, who alone may choose a folder like those of tests. Rejects with ExecError. */
+  /**
+   * Creates a storage as root@pam, the only user who may choose directories like the ones that tests use.
+   * Rejects with `ExecError` on failure.
+   */
   async addStorage(definition: Parameters): Promise<void> {
     const options = Object.entries(definition).flatMap(([key, value]) => [`--${key}`, String(value)]);
     await this.cli('pvesh', 'create', '/storage', ...options);
   }
 
-  /** Runs `./ryokan up`; again after `down` or `killDaemon`. */
+  /** Runs `./ryokan up`. Also restarts the node after `down` or after its daemon was killed. */
   async up(): Promise<RunResult> {
     const { checkout, dataDir, name, innerPort, namespace, args, env } = this.#parts;
     const [program = '', ...rest] = [
@@ -148,24 +156,24 @@ export class TestNode {
       ...(namespace ? ['--with-nat-bridge'] : []),
       ...args,
     ];
-    // What it would change of the machine itself (host names, name servers, interfaces) it finds in a folder of its own.
+    // Redirect changes to host files (host names, name servers, interfaces) into a private directory.
     const own = { RYOKAN_ETC: join(dataDir, 'etc') };
     return run(program, rest, { timeout: startLimit * 1000, env: { ...process.env, ...own, ...env } });
   }
 
-  /** Stops daemon and gateway; guests go on. */
+  /** Stops the daemon and the gateway. Guests keep running. */
   async down(): Promise<void> {
     await run(join(this.#parts.checkout, 'ryokan'), ['down', '--data', this.dataDir], { timeout: 60_000 });
   }
 
-  /** Pid of the daemon, from its pid file. */
+  /** Returns the PID of the daemon, read from its PID file. */
   async daemonPid(): Promise<number> {
     const pid = Number.parseInt(await readFile(join(this.dataDir, 'run/daemon.pid'), 'utf8'), 10);
     if (!Number.isInteger(pid)) throw new Error('daemon.pid holds no number');
     return pid;
   }
 
-  /** What the daemon wrote into its log, for messages of failing tests. */
+  /** Returns the daemon's log, for use in test failure messages. */
   async daemonLog(): Promise<string> {
     return readFile(join(this.dataDir, 'log/daemon.log'), 'utf8').catch(() => '');
   }
@@ -183,12 +191,16 @@ export class TestNode {
       await this.#killLeftovers(this.#parts.namespace);
       await this.#parts.namespace.remove();
     }
-    // A task outlives the daemon and may write its last line now: then the folder is not empty for a moment.
+    // Retry, because a task can outlive the daemon and write its last log line while the directory is being
+    // removed.
     if (this.#parts.ownData)
       await rm(this.dataDir, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
   }
 
-  /** QEMU processes outlive the daemon by design; their pid files are in this node's own folder. */
+  /**
+   * Kills the node's QEMU processes, which outlive the daemon by design. Their PID files are in the node's
+   * data directory.
+   */
   async #killGuests(): Promise<void> {
     const files = await readdir(join(this.dataDir, 'run/qemu')).catch(() => []);
     for (const file of files.filter((name) => name.endsWith('.pid'))) {
@@ -201,27 +213,31 @@ export class TestNode {
     }
   }
 
-  /** What still runs in the node's own namespace (the NAT bridge's DHCP server) and keeps it alive. */
+  /**
+   * Kills the processes that still keep the node's namespace alive, such as the DHCP server of the NAT
+   * bridge.
+   */
   async #killLeftovers(namespace: NetworkNamespace): Promise<void> {
     const { stdout } = await run('ip', ['netns', 'pids', namespace.name]);
     for (const pid of stdout.split('\n').filter((line) => line !== '')) {
       try {
         process.kill(Number(pid), 'SIGKILL');
       } catch {
-        // It ended in between.
+        // The process has already exited.
       }
     }
     await sleep(50);
   }
 }
 
-/** Starts a node and waits until it serves. Rejects with the output of `./ryokan up` when it does not. */
+/** Starts a node and waits until it serves requests. Rejects with the output of `./ryokan up` on failure. */
 export async function startNode(options: NodeOptions = {}): Promise<TestNode> {
   const namespace = options.natBridge ? await createNamespace(options) : undefined;
   const innerPort = namespace ? 8006 : await freePort();
   const node = new TestNode({
     name: options.name ?? 'test1',
-    // Short: the sockets below it have to fit into 107 bytes. `up` gives it the rights that it needs.
+    // Keep the path short, because socket paths below it are limited to 107 bytes. `up` sets the permissions
+    // of the directory.
     dataDir: options.dataDir ?? `/tmp/ryn-${randomBytes(4).toString('hex')}`,
     ownData: options.dataDir === undefined,
     checkout: options.checkout ?? process.env.RYOKAN_TEST_CHECKOUT ?? projectRoot,
@@ -245,8 +261,8 @@ const knownAccelerator = () => join(testCacheDir(), 'accelerator.json');
 const ownAccelerator = (dataDir: string) => join(dataDir, 'run/accelerator.json');
 
 /**
- * What an earlier node of these tests found out about KVM, which takes some seconds of a processor; a node looks itself
- * whether it still holds.
+ * Seeds a new node with the KVM probe result of an earlier test node, because probing takes several seconds
+ * of CPU time. The node checks whether the cached result is still valid.
  */
 async function lendAccelerator(dataDir: string): Promise<void> {
   if (!existsSync(knownAccelerator()) || existsSync(dataDir)) return;
@@ -262,7 +278,7 @@ async function keepAccelerator(dataDir: string): Promise<void> {
   await rename(staged, knownAccelerator());
 }
 
-/** A port that is free on 127.0.0.1 at this moment. */
+/** Returns a port that is currently free on 127.0.0.1. */
 export async function freePort(): Promise<number> {
   const server = createServer();
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));

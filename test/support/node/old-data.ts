@@ -1,4 +1,4 @@
-/** The data folder that the old release wrote, kept as an archive: test/fixtures/old-data/record.ts made it. */
+/** Archived data directory of the old release, created by test/fixtures/old-data/record.ts. */
 import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,10 +10,13 @@ import { projectRoot } from './node.ts';
 
 export const archivePath = join(projectRoot, 'test/fixtures/old-data/01b17fb.tar.zst');
 
-/** Where the folders `data` and `layers`, another storage, were when they were recorded; files hold the path. */
+/**
+ * Location of the directories `data` and `layers` (an additional storage) at the time of recording. Some
+ * archived files contain this path.
+ */
 export const recordedRoot = '/tmp/ryn-01b17fb0';
 
-/** What its node answered then, and who can log in. */
+/** Recorded API responses of the old node, and its login credentials. */
 export const recordPath = join(projectRoot, 'test/fixtures/old-data/01b17fb.json');
 
 export interface Recorded {
@@ -21,13 +24,16 @@ export interface Recorded {
   readonly logins: Logins;
 }
 
-/** Files that hold the path. */
+/** Files that contain `recordedRoot`. */
 const withPath = ['data/config.db', 'data/node.db'];
 
-/** Unpacks the folders to a path of its own, as long as the recorded one, so that the path can be replaced in its files. */
+/**
+ * Unpacks the archive to a new directory and returns its path. The path has the same length as
+ * `recordedRoot`, so that it can be replaced in place in the database files.
+ */
 export async function unpackOldData(): Promise<string> {
   const root = `/tmp/ryn-${randomBytes(4).toString('hex')}`;
-  // Files belong to them by name.
+  // The archive refers to file owners by name, so the system users must exist.
   await ensureSystemUsers();
   await mkdir(root);
   const unpack = ['--use-compress-program', 'zstd -d --long=27', '-xpf', archivePath];

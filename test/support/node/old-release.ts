@@ -1,6 +1,6 @@
 /**
- * The release whose API, commands and data folders are promised to go on working, as a checkout of its own that can
- * start nodes: for tests of upgrades, and to record its data folder.
+ * Builds a runnable checkout of the old release whose API, commands and data directories must stay
+ * compatible. Used for upgrade tests and to record its data directory.
  */
 import { copyFile, cp, mkdir, readdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,10 +9,16 @@ import { cachedAsset } from '../images/asset-cache.ts';
 import { projectRoot } from './node.ts';
 
 export const oldCommit = '01b17fb24e8cb57035b2405b0f6552a88f03abdc';
-/** The first with clusters: during an upgrade its nodes work together with those of this release. */
+/**
+ * First release with cluster support. During an upgrade, its nodes must interoperate with nodes of the
+ * current release.
+ */
 export const firstClusterCommit = '673fe5bff15681d17efb4a3183318563d5e3b26d';
 
-/** Why an old release cannot be built here; undefined when it can. A shallow clone does not have it. */
+/**
+ * Returns the reason why an old release cannot be built, or undefined if it can. A shallow clone lacks the
+ * commit.
+ */
 export async function oldReleaseMissing(commit = oldCommit): Promise<string | undefined> {
   const { code } = await run('git', ['-C', projectRoot, 'cat-file', '-e', `${commit}^{commit}`], {
     okCodes: [0, 1, 128],
@@ -22,7 +28,7 @@ export async function oldReleaseMissing(commit = oldCommit): Promise<string | un
     : `this clone does not have commit ${commit.slice(0, 7)}; 'git fetch --unshallow' gets it`;
 }
 
-/** Folder of the built checkout; about 10 s the first time on a machine. */
+/** Returns the directory of the built checkout. The first build on a machine takes about 10 s. */
 export function oldRelease(cacheDir: string, commit = oldCommit): Promise<string> {
   return cachedAsset(cacheDir, {
     name: commit === oldCommit ? 'old-release' : `release-${commit.slice(0, 7)}`,
@@ -40,25 +46,29 @@ async function buildOldRelease(folder: string, commit: string): Promise<void> {
   await lendModules(modules);
   await markInstalled(folder);
   await run(join(folder, 'ryokan'), ['build'], { timeout: 300_000 });
-  // This checkout may go before the cache does.
+  // Replace the symlinks with copies, because the cache may outlive the current checkout.
   await rm(modules, { recursive: true });
   await mkdir(modules);
   for (const name of runtimePackages) {
-    // Checkouts may share their packages by links, and this one outlives them.
+    // Dereference symlinks, because checkouts can share packages through links and the cached release
+    // outlives them.
     const options = { recursive: true, dereference: true };
     await cp(join(projectRoot, 'node_modules', name), join(modules, name), options);
   }
   await markInstalled(folder);
 }
 
-/** What the build does not bundle. */
+/** Packages that the build does not bundle. */
 const runtimePackages = ['@photostructure', '@lydell', 'node-gyp-build', 'node-addon-api'];
 
-/** `./ryokan` then looks for no packages. */
+/** Marks the dependencies as installed, so that `./ryokan` does not try to install them. */
 const markInstalled = (folder: string) =>
   copyFile(join(folder, 'package-lock.json'), join(folder, 'node_modules/.ryokan-lock.json'));
 
-/** Today's npm packages, with the old release's own in place of ours. */
+/**
+ * Symlinks the npm packages of the current checkout into `modules`, but points the @ryokan packages at the
+ * old release.
+ */
 async function lendModules(modules: string): Promise<void> {
   await mkdir(join(modules, '@ryokan'), { recursive: true });
   for (const name of await readdir(join(projectRoot, 'node_modules'))) {

@@ -1,4 +1,4 @@
-/** What tests of bad input ask again and again: how was it refused, and what is left behind. */
+/** Helpers for invalid-input tests, which check how a request was rejected and which files it left behind. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
@@ -14,7 +14,10 @@ export interface Refusal {
   readonly errors: Readonly<Record<string, string>>;
 }
 
-/** Calls and expects an error status; checks what every refusal must hold: null data, a reason that is the message. */
+/**
+ * Sends a request and expects an error status. Also checks the invariants of all error responses: `data` is
+ * null and the HTTP reason phrase matches the message.
+ */
 export async function refused(
   session: ApiSession,
   verb: Verb,
@@ -33,8 +36,8 @@ export async function refused(
 }
 
 /**
- * The text that says why something did not happen, whether the call refused it or its task failed: both are right, and
- * clients handle both.
+ * Sends a request that must fail and returns the error text. The request may be rejected directly or its task
+ * may fail. Both are valid, and clients handle both.
  */
 export async function failureText(
   session: ApiSession,
@@ -50,12 +53,14 @@ export async function failureText(
   return exitstatus;
 }
 
-/** Message and the texts of the single parameters, a line each. */
+/** Formats the message and the per-parameter errors, one per line. */
 export function describeErrors(message: string, errors: Readonly<Record<string, string>>): string {
   return [message.trim(), ...Object.entries(errors).map(([name, text]) => `${name}: ${text}`)].join('\n');
 }
 
-/** Everything below the node's storage `local` and its spool, as sorted paths. Folders count too. */
+/**
+ * Returns the sorted paths of all files and directories in the node's `local` storage and spool directory.
+ */
 export async function storedFiles(node: TestNode): Promise<string[]> {
   const found: string[] = [];
   for (const folder of ['storage', 'spool']) {
@@ -66,7 +71,7 @@ export async function storedFiles(node: TestNode): Promise<string[]> {
   return found.sort();
 }
 
-/** Waits until the stored files are these again; what is being cleared away needs a moment. */
+/** Waits until the stored files match `before` again, because cleanup is asynchronous. */
 export async function nothingLeft(node: TestNode, before: readonly string[]): Promise<void> {
   const expected = before.join('\n');
   let now = '';

@@ -1,15 +1,21 @@
-/** Waiting for a condition in tests: with a limit, a pause between looks and an error that says what did not come. */
+/** Polls for a condition in tests and fails with a descriptive error on timeout. */
 
 export interface WaitOptions {
-  /** Seconds. */
+  /** Timeout in seconds. */
   readonly timeout: number;
-  /** Milliseconds between looks; default 100. */
+  /** Polling interval in milliseconds. Defaults to 100. */
   readonly every?: number;
-  /** What is waited for, as the end of "did not come in N s: …"; called late so that it can tell the last state. */
+  /**
+   * Description of the awaited condition, appended to the error "did not come in N s: …". A function is only
+   * called on timeout, so it can report the last observed state.
+   */
   readonly what: string | (() => string);
 }
 
-/** Calls `look` until it gives something other than undefined, null or false. Errors of `look` end the wait. */
+/**
+ * Polls `check` until it returns a value other than undefined, null or false. An error thrown by `check`
+ * aborts the wait.
+ */
 export async function waitFor<T>(
   look: () => Promise<T | undefined | null | false> | T | undefined | null | false,
   options: WaitOptions,

@@ -1,6 +1,6 @@
 /**
- * A Ceph cluster of real daemons on the loopback interface: one monitor, one manager, one OSD that keeps its objects in
- * memory. Up in some five seconds.
+ * Runs a real Ceph cluster on the loopback interface, with one monitor, one manager and one in-memory OSD. It
+ * starts in about five seconds.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -15,15 +15,15 @@ export class CephCluster {
 
   private constructor(
     private readonly folder: string,
-    /** `127.0.0.1:33300`, the monitor's address. */
+    /** Monitor address, such as `127.0.0.1:33300`. */
     readonly monitor: string,
-    /** Keyring of the user admin. */
+    /** Keyring content for `client.admin`. */
     readonly keyring: string,
   ) {}
 
   static async start(pool: string): Promise<CephCluster> {
     const folder = await mkdtemp('/tmp/ryokan-ceph-');
-    // The daemons run as root here, but look for their folders as any user would.
+    // The daemons run as root here, but still need their directories to be world-readable.
     await chmod(folder, 0o755);
     const address = `127.0.0.1:${await freePort()}`;
     const keyringPath = join(folder, 'keyring');
@@ -148,7 +148,7 @@ paxos_propose_interval = 0.1
     this.daemons.push(spawn(program, ['--foreground', ...args], { stdio: 'ignore' }));
   }
 
-  /** What a power cut does. */
+  /** Kills all daemons without a clean shutdown and removes their data. */
   async stop(): Promise<void> {
     for (const daemon of this.daemons) daemon.kill('SIGKILL');
     await rm(this.folder, { recursive: true, force: true });

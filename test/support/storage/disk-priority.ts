@@ -1,11 +1,14 @@
-/** The priority with which a backup uses the disk, as the kernel sees it. */
+/** Checks the I/O priority of backup processes, as reported by the kernel. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { ApiSession } from '../node/api-session.ts';
 import { waitFor } from '../node/wait.ts';
 
-/** Looks at these programs of the backup that runs, or begins soon: all of them have to leave the disk to others (`ionice` 8). */
+/**
+ * Asserts that each of `programs` runs in the idle I/O class (backup option `ionice` 8). Watches the backup
+ * that is running or about to start.
+ */
 export async function expectPolite(
   admin: ApiSession,
   nodePath: string,
@@ -14,7 +17,7 @@ export async function expectPolite(
   const seen = new Map<string, string>();
   let worker = 0;
   const look = async () => {
-    // Asked once: some of the programs run for a moment only.
+    // Look up the worker PID only once, to keep polling fast. Some of the programs are short-lived.
     if (!worker) {
       const tasks = await admin.get<{ upid: string }[]>(`${nodePath}/tasks?source=active&typefilter=vzdump`);
       worker = Number.parseInt(tasks[0]?.upid.split(':')[2] ?? '', 16) || 0;
@@ -41,7 +44,7 @@ function childrenOf(pid: number): { pid: number; name: string }[] {
     }));
     return [...own, ...children.flatMap(childrenOf)];
   } catch {
-    // It has ended meanwhile.
+    // The process has exited in the meantime.
     return [];
   }
 }

@@ -1,7 +1,7 @@
 /**
- * What a storage looks like after the process that changed it was killed: the list works, each volume has its data and can be
- * removed, and nothing stays behind. A process is killed with all programs that it has started, as the node does with those
- * of a dead worker.
+ * Crash tests for storage drivers. After the process that modifies a storage is killed, listing must work,
+ * every volume must have its data and be removable, and nothing may leak. The whole process group is killed,
+ * just as the node kills the children of a dead worker.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -17,23 +17,29 @@ export interface DriverDefinition {
 }
 
 export interface KilledSubject {
-  /** The bundle of test/lab/inside/driver-process.ts. */
+  /** Path of the bundled test/lab/inside/driver-process.ts. */
   readonly program: string;
   readonly definition: DriverDefinition;
   readonly subject: ConformanceSubject;
-  /** Names of all that the backend has for guests, also what the driver does not show. */
+  /** Lists all guest objects in the backend, including those that the driver hides. */
   readonly everything?: () => Promise<string[]>;
 }
 
 const mib = 1024 ** 2;
-/** The kills come at these shares of the time that the whole operation takes. */
+/** Points at which the process is killed, as fractions of the operation's full duration. */
 const moments = [0.1, 0.35, 0.6, 0.85];
 
 interface Operation {
   readonly method: keyof StorageDriver;
-  /** Makes what the operation needs from a volume whose first byte is 7; gives its arguments. */
+  /**
+   * Sets up the preconditions of the operation on a volume whose first byte is 7. Returns the operation's
+   * arguments.
+   */
   readonly prepare: (subject: ConformanceSubject, volume: string) => Promise<unknown[]>;
-  /** What the first byte of the volume may be afterwards; none: the volume may be gone. */
+  /**
+   * Acceptable values of the volume's first byte after the kill. An empty list means that the volume may be
+   * gone.
+   */
   readonly bytes: readonly number[];
   readonly needs?: 'snapshot' | 'linkedClone';
 }
@@ -60,7 +66,7 @@ const operations: readonly Operation[] = [
   },
 ];
 
-/** `make` gives an empty storage each time. */
+/** Registers the crash tests for a driver. `make` must return an empty storage on each call. */
 export function killChecks(name: string, make: () => Promise<KilledSubject>): void {
   describe(`killed process, storage driver ${name} `, () => {
     it('leaves no half volume when it makes one', async () => {
@@ -104,7 +110,10 @@ export function killChecks(name: string, make: () => Promise<KilledSubject>): vo
   });
 }
 
-/** Runs an operation once to its end and then again for each moment; `check` looks at what is left. */
+/**
+ * Runs an operation to completion once to measure its duration, and then once more for each kill point.
+ * `check` verifies the storage after each run.
+ */
 async function atEachMoment(
   { program, definition, subject, everything }: KilledSubject,
   method: keyof StorageDriver,
@@ -131,7 +140,7 @@ async function atEachMoment(
     const ended = new Promise((resolve) => child.on('exit', resolve));
     process.kill(-(child.pid ?? 0), 'SIGKILL');
     await ended;
-    // LVM's commands go on, as they have to: until then the next look is too early.
+    // LVM commands intentionally outlive the killed process, so wait for them to finish before checking.
     if (everything) await sleep(whole);
     await check();
     await clear(driver);
@@ -139,7 +148,7 @@ async function atEachMoment(
   }
 }
 
-/** Removes all volumes, clones before what they rest on. */
+/** Removes all volumes, deleting linked clones before their base images. */
 async function clear(driver: StorageDriver): Promise<void> {
   for (let left = await driver.list(); left.length > 0; left = await driver.list()) {
     const free = left.filter(({ name }) => !left.some(({ parent }) => parent === name));
@@ -148,7 +157,7 @@ async function clear(driver: StorageDriver): Promise<void> {
   }
 }
 
-/** Waits for a message; one about a failure comes in its place. */
+/** Waits for the IPC message `wanted`. Resolves with a failure message instead if one arrives first. */
 function says(child: ChildProcess, wanted: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const onMessage = (text: unknown) => {

@@ -1,6 +1,6 @@
 /**
- * A real S3-compatible service on the loopback interface: SeaweedFS. Where its program is not installed, micromamba brings it; where
- * that is missing too, tests skip.
+ * Runs a real S3-compatible service (SeaweedFS) on the loopback interface. If SeaweedFS is not installed,
+ * micromamba installs it. If micromamba is missing too, the tests are skipped.
  */
 import { spawn } from 'node:child_process';
 import { access, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -16,7 +16,10 @@ export interface ObjectStore {
   stop(): Promise<void>;
 }
 
-/** Path of the program; undefined, with the reason on stderr, when there is none. */
+/**
+ * Returns the path of the `weed` binary. If it is unavailable, prints the reason to stderr and returns
+ * undefined.
+ */
 export async function findWeed(): Promise<string | undefined> {
   const own = join(testCacheDir(), 'seaweedfs/bin/weed');
   for (const path of [own, '/usr/local/bin/weed', '/usr/bin/weed'])
@@ -39,7 +42,7 @@ export async function findWeed(): Promise<string | undefined> {
   }
 }
 
-/** Free ports; each has a second one, 10000 above, for the service's own calls. */
+/** Returns `count` free ports. SeaweedFS also uses the port 10000 above each one for its internal calls. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from({ length: count }, async () => {
@@ -81,7 +84,7 @@ export async function startObjectStore(program: string): Promise<ObjectStore> {
   const bucket = { endpoint: `http://127.0.0.1:${port}`, bucket: 'backups', region: 'us-east-1', ...login };
   try {
     const { S3Client } = await import('../../../packages/server/src/storage/datastore/s3/client.ts');
-    // A bucket is made by a PUT of nothing to its name.
+    // An empty PUT to the bucket's URL creates the bucket.
     const make = () =>
       new S3Client(bucket).put('', Buffer.alloc(0)).then(
         () => true,

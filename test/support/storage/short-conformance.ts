@@ -1,10 +1,16 @@
-/** The rules of storages in a minute less than driver-conformance.ts has: for backends where each command takes its time. */
+/**
+ * A shortened version of the storage driver checks in driver-conformance.ts, for backends where every command
+ * is slow.
+ */
 import { expect } from 'vitest';
 import type { ConformanceSubject } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 
 const mib = 1024 ** 2;
 
-/** One disk with all that its storage can do, from its beginning to its end; nothing stays. */
+/**
+ * Takes one disk from allocation to removal, using each feature that the storage supports, and checks that no
+ * volume is left behind.
+ */
 export async function keepsDisks({ driver, other, poke, peek }: ConformanceSubject): Promise<void> {
   const { imageFormats, snapshot, linkedClone, independentClones } = driver.capabilities;
   const format = imageFormats[0] as 'raw' | 'qcow2';

@@ -1,4 +1,7 @@
-/** Disks that go from every storage to every other one by the streams that all share, compared by checksums. */
+/**
+ * Copies disks between all pairs of storages, using every stream format that both sides support, and compares
+ * checksums.
+ */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { mkdir, open, rm } from 'node:fs/promises';
@@ -25,8 +28,8 @@ const size = 8 * mib;
 const task = { signal: new AbortController().signal, undo: () => {}, progress: () => {} };
 
 /**
- * `text`: a storage.cfg. `folder`: for all that is needed on the way. `documents`: secrets of the storages. Gives one line for each
- * pair: `one qcow2 -> two raw (raw+size)`.
+ * Runs the copies and returns one line for each, such as `one qcow2 -> two raw (raw+size)`. `text` is the
+ * content of storage.cfg, `folder` is a scratch directory, and `documents` holds the storage secrets.
  */
 export async function copyAmongAll(
   text: string,
@@ -67,7 +70,7 @@ async function copiesOf(
   const { storage } = services;
   const volid = await storage.allocate(source, { vmid: 100, format, size });
   const image = await storage.imageSource(volid);
-  // What was there before may be anything on storages that hand out full volumes.
+  // Zero the disk first, because a thick-provisioned volume may contain old data.
   const writes = [
     'write -q -z 0 8M',
     'write -q -P 1 0 1M',
@@ -105,7 +108,7 @@ async function copiesOf(
   return done;
 }
 
-/** Of the disk as a guest sees it, read by qemu-img. */
+/** Returns the SHA-256 of the guest-visible disk contents, as read by qemu-img. */
 async function checksum({ storage }: StreamServices, volid: string, folder: string): Promise<string> {
   const raw = join(folder, 'raw');
   const image = await storage.imageSource(volid);

@@ -1,4 +1,4 @@
-/** A storage driver as the conformance suite wants it, for every backend whose images QEMU can open. */
+/** Adapts a storage driver to the conformance suite. Works for any backend whose images QEMU can open. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open, readFile, writeFile } from 'node:fs/promises';
@@ -13,7 +13,9 @@ import { imageOptions } from '../../../packages/server/src/storage/images/qemu-i
 import type { ConformanceSubject } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { waitFor } from '../node/wait.ts';
 
-/** `make` gives a driver on the same backend each time, as another process would have it. */
+/**
+ * Each call to `createDriver` must return a new driver for the same backend, which simulates another process.
+ */
 export function storageSubject(
   make: () => StorageDriver,
   cleanup: () => Promise<unknown>,
@@ -23,7 +25,7 @@ export function storageSubject(
     await driver.prepare?.(name);
     const { format } = await driver.info(name);
     return {
-      // A driver knows no keys: to it an encrypted image is plain bytes.
+      // Drivers have no access to keys, so an encrypted image is treated as raw bytes.
       format: (format === 'luks' ? 'raw' : format) as ImageFormat,
       file: format === 'subvol' ? join(driver.path(name), 'data') : undefined,
     };
@@ -52,7 +54,7 @@ export function storageSubject(
     async growOpen(name, size) {
       const { format } = await place(name);
       const { format: own } = await driver.info(name);
-      // Below an encrypted disk stands its header.
+      // The volume of an encrypted disk also has to hold the LUKS header.
       const bytes = volumeSizeFor(own, size);
       const image = imageOptions({ source: driver.blockSource(name), format });
       const qemu = spawn('qemu-io', ['--image-opts', image], { stdio: ['pipe', 'pipe', 'inherit'] });
@@ -73,7 +75,7 @@ export function storageSubject(
 
 const locks = new MemoryStore();
 
-/** A node's part for drivers that are tested alone. */
+/** Returns a minimal `DriverHost` for testing a driver without a node. */
 export const bareHost = (runFolder: string, secrets: Readonly<Record<string, string>> = {}): DriverHost => ({
   runFolder,
   exclusive: (name, work) => withClusterLock(locks, name, work, { node: 'test' }),

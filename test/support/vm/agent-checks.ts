@@ -1,6 +1,6 @@
 /**
- * All that the API offers of the guest agent, on a Debian that runs: the same tests for whoever has one booted. The
- * agent runs as root in the guest.
+ * Shared tests of the guest agent API, for any suite that has a running Debian VM. The agent runs as root in
+ * the guest.
  */
 import { expect, test } from 'vitest';
 import type { ApiSession } from '../node/api-session.ts';
@@ -8,7 +8,7 @@ import { waitFor } from '../node/wait.ts';
 
 export interface AgentGuest {
   readonly session: ApiSession;
-  /** Path of the guest, `/nodes/n/qemu/100`. */
+  /** API path of the VM, such as `/nodes/n/qemu/100`. */
   readonly path: string;
   readonly cores: number;
 }
@@ -22,7 +22,7 @@ export interface ExecEnd {
   readonly 'out-truncated'?: number;
 }
 
-/** Runs a program in the guest to its end. */
+/** Runs a program in the guest and waits for it to exit. */
 export async function execute(
   { session, path }: Pick<AgentGuest, 'session' | 'path'>,
   command: readonly string[],
@@ -41,7 +41,7 @@ export async function execute(
   );
 }
 
-/** What a shell script prints; an error when it does not end with 0. */
+/** Runs a shell script in the guest and returns its stdout. Throws if the exit code is not 0. */
 export async function shell(guest: Pick<AgentGuest, 'session' | 'path'>, script: string): Promise<string> {
   const end = await execute(guest, ['/bin/sh', '-c', script]);
   if (end.exitcode !== 0) throw new Error(`${script}: ${JSON.stringify(end)}`);
@@ -59,7 +59,7 @@ export async function untilAgentAnswers(
   });
 }
 
-/** What leaves the guest as it was: questions, programs, files, file systems. */
+/** Registers the tests that leave the guest unchanged: queries, programs, files and file systems. */
 export function agentTests(of: () => AgentGuest): void {
   const ask = async <T>(name: string): Promise<T> =>
     (await of().session.get<{ result: T }>(`${of().path}/agent/${name}`)).result;
@@ -144,7 +144,9 @@ export function agentTests(of: () => AgentGuest): void {
   });
 }
 
-/** What changes the guest: root has another password, and the agent is stopped and comes back. */
+/**
+ * Registers the tests that modify the guest. They change the root password, and stop and restart the agent.
+ */
 export function agentChangeTests(of: () => AgentGuest): void {
   const setPassword = (params: Record<string, string | number>) =>
     of().session.answer('POST', `${of().path}/agent/set-user-password`, params);
@@ -178,15 +180,15 @@ export function agentChangeTests(of: () => AgentGuest): void {
   });
 }
 
-/** Sleep and the end: what the guest cannot do it says; then it shuts down. */
+/** Registers the suspend and shutdown tests. The guest is stopped afterward. */
 export function agentPowerTests(of: () => AgentGuest): void {
   const answer = (name: string) => of().session.answer('POST', `${of().path}/agent/${name}`);
   const state = () => of().session.get<{ status: string; qmpstatus: string }>(`${of().path}/status/current`);
 
   test('suspends to memory and wakes up; has no place to suspend to disk, and goes on', async () => {
     for (const mode of ['suspend-disk', 'suspend-hybrid']) {
-      // The agent says no at once where it can see it; else it tries, and is silent when that takes longer than we
-      // wait.
+      // The agent returns an error right away if it can tell that the mode is unsupported. Otherwise it
+      // tries, and the request reports OK if no error arrives before the timeout.
       expect((await answer(mode)).reason).toMatch(/^(OK$|Agent error: )/);
       await untilAgentAnswers(of());
       expect((await state()).qmpstatus).toBe('running');

@@ -1,10 +1,10 @@
-/** The console protocols as clients of the public API speak them, over a real WebSocket. */
+/** Client for the console protocols of the public API, over a real WebSocket. */
 import { once } from 'node:events';
 import { type RawData, WebSocket } from 'ws';
 import type { ApiSession } from '../node/api-session.ts';
 import { waitFor } from '../node/wait.ts';
 
-/** What `vncproxy` and `termproxy` answer. */
+/** Response of `vncproxy` and `termproxy`. */
 export interface ProxyAnswer {
   readonly user: string;
   readonly ticket: string;
@@ -13,7 +13,9 @@ export interface ProxyAnswer {
   readonly password?: string;
 }
 
-/** Opens the WebSocket that belongs to a `vncproxy` or `termproxy` answer. `path`: of the guest or node. */
+/**
+ * Opens the WebSocket for a `vncproxy` or `termproxy` response. `path` is the API path of the guest or node.
+ */
 async function openWebSocket(session: ApiSession, path: string, proxy: ProxyAnswer): Promise<WebSocket> {
   const query = new URLSearchParams({ port: String(proxy.port), vncticket: proxy.ticket });
   const url = `${session.client.url.replace(/^http/, 'ws')}/api2/json${path}/vncwebsocket?${query}`;
@@ -36,12 +38,12 @@ export class Terminal {
     });
   }
 
-  /** All that came so far, the protocol's first `OK` included. */
+  /** All output received so far, including the protocol's initial `OK`. */
   get output(): string {
     return this.#output;
   }
 
-  /** Input as if typed. */
+  /** Sends `text` as keyboard input. */
   type(text: string): void {
     this.#socket.send(`0:${Buffer.byteLength(text)}:${text}`);
   }
@@ -50,7 +52,9 @@ export class Terminal {
     this.#socket.send(`1:${columns}:${rows}:`);
   }
 
-  /** Waits until the output after position `from` matches; gives the position behind the match. */
+  /**
+   * Waits until the output after offset `from` matches `pattern`. Returns the offset of the end of the match.
+   */
   async shows(pattern: RegExp, timeout: number, from = 0): Promise<number> {
     return waitFor(
       () => {
@@ -61,7 +65,10 @@ export class Terminal {
     );
   }
 
-  /** Types a line and waits for `pattern` in what comes after it. */
+  /**
+   * Types a line and waits for `pattern` in the output that follows. Returns the output up to the end of the
+   * match.
+   */
   async answers(line: string, pattern: RegExp, timeout = 30): Promise<string> {
     const from = this.#output.length;
     this.type(`${line}\r`);
@@ -75,8 +82,9 @@ export class Terminal {
 }
 
 /**
- * Opens a terminal by `termproxy`: serial port of a guest (`…/qemu/100`), console of a container or shell of a node.
- * `answer` is that of `termproxy` when another client of the same user has asked for it.
+ * Opens a terminal with `termproxy`: the serial port of a VM (`…/qemu/100`), the console of a container or
+ * the shell of a node. Pass `proxyResponse` to reuse a `termproxy` response that another client of the same
+ * user obtained.
  */
 export async function openTerminal(
   session: ApiSession,
@@ -91,7 +99,10 @@ export async function openTerminal(
   return terminal;
 }
 
-/** Opens a guest's screen by `vncproxy`; gives the server's RFB greeting, which ends with a line feed. */
+/**
+ * Connects to a guest's display with `vncproxy`. Returns the server's RFB greeting, including the trailing
+ * newline.
+ */
 export async function rfbGreeting(session: ApiSession, path: string): Promise<string> {
   const proxy = await session.call<ProxyAnswer>('POST', `${path}/vncproxy`, { websocket: true });
   const socket = await openWebSocket(session, path, proxy);

@@ -1,4 +1,7 @@
-/** The tiny guest with a real agent and a file system that it freezes. See test/support/images/agent-disk.ts. */
+/**
+ * Test fixture: the tiny guest with a real guest agent and a file system that the agent can freeze. See
+ * test/support/images/agent-disk.ts.
+ */
 import { copyFile, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -92,12 +95,12 @@ export class FreezeGuest {
     else await this.admin.call('DELETE', `${this.node.path}/tasks/${encodeURIComponent(upid)}`);
   }
 
-  /** From now on the agent does not come back from freezing, until wakeAgent. */
+  /** Makes freeze requests hang until `wakeAgent` is called. */
   async hang(): Promise<void> {
     await this.shell('touch /tmp/hang');
   }
 
-  /** The agent is at it. */
+  /** Waits until the agent is running its freeze hook. */
   async freezing(): Promise<void> {
     await waitFor(async () => /agent\/hook freeze/.test(await this.shell('ps')), {
       timeout: 60,
@@ -110,7 +113,7 @@ export class FreezeGuest {
     await this.#answering();
   }
 
-  /** By the agent's word, and by a write that ends. */
+  /** Asserts that the file systems are thawed, both according to the agent and by completing a write. */
   async demandThawed(): Promise<void> {
     await waitFor(async () => (await this.#agent('fsfreeze-status')) === 'thawed', {
       timeout: 30,

@@ -1,12 +1,15 @@
-/** Speaks to a QEMU guest agent through its host socket, apart from the product's own client. */
+/**
+ * Minimal QEMU guest agent client that uses the host socket directly. It is independent of Ryokan's own
+ * client.
+ */
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { createInterface } from 'node:readline';
 import { waitFor } from '../node/wait.ts';
 
 /**
- * One command to the agent: first a `guest-sync` with a number of our own, because the port may still hold what an
- * earlier client left unread. Gives the command's return value; rejects after `timeout` seconds.
+ * Sends a command to the agent and returns its result. Sends `guest-sync` with a unique ID first, because the
+ * port may still hold unread responses for an earlier client. Rejects after `timeout` seconds.
  */
 export async function guestAgent(
   path: string,
@@ -53,7 +56,10 @@ interface ExecStatus {
   readonly 'out-data'?: string;
 }
 
-/** What a shell script prints in the guest; rejects with its output when it fails. Seconds. */
+/**
+ * Runs a shell script in the guest and returns its output. Rejects with the output if the script fails.
+ * `timeout` is in seconds.
+ */
 export async function runInGuest(path: string, script: string, timeout: number): Promise<string> {
   const args = { path: '/bin/bash', arg: ['-c', `exec 2>&1\n${script}`], 'capture-output': true };
   const { pid } = (await guestAgent(path, 'guest-exec', 30, args)) as { pid: number };

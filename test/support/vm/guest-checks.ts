@@ -1,4 +1,4 @@
-/** What the end-to-end tests check alike by browser, CLI and REST: screens and networks of real guests. */
+/** Screen and network checks for real guests, shared by the browser, CLI and REST end-to-end tests. */
 import { expect } from 'vitest';
 import { guestPicture } from '../browser/browser.ts';
 import { debianLoginPrompt } from '../images/debian-image.ts';
@@ -8,7 +8,10 @@ import { waitFor } from '../node/wait.ts';
 import { openTerminal } from './console-client.ts';
 import { colourCount, type Picture } from './png.ts';
 
-/** Waits until QEMU itself shows the picture behind the installer's menu: a photograph, far from any text screen. */
+/**
+ * Waits until QEMU's screendump shows the installer menu. Its background is a photograph, which has far more
+ * colors than a text screen.
+ */
 export async function installerMenu(node: TestNode, vmid: number, keepAs?: string): Promise<Picture> {
   return waitFor(
     async () => {
@@ -19,7 +22,7 @@ export async function installerMenu(node: TestNode, vmid: number, keepAs?: strin
   );
 }
 
-/** Logs in on the serial console through the API; gives the address that the guest has taken. */
+/** Logs in on the serial console through the API and returns the guest's IPv4 address. */
 export async function serialLogin(
   session: ApiSession,
   node: TestNode,
@@ -31,7 +34,7 @@ export async function serialLogin(
     await terminal.shows(debianLoginPrompt, 240);
     await terminal.answers(login.user, /Password:/);
     await terminal.answers(login.password, /# $/, 60);
-    // The marker is put together by the shell, so that the echo of the command does not match.
+    // The quotes split the end marker, so that the echoed command does not match the pattern.
     const shown = await terminal.answers(
       'until ip -4 -o address show scope global | grep inet; do sleep 1; done; echo en""d',
       /inet [\d.]+\/\d+[\s\S]*\bend\b/,
@@ -43,7 +46,7 @@ export async function serialLogin(
   }
 }
 
-/** The guest's address as the host sees it: it answers a ping from the node's network and the agent names it too. */
+/** Asserts that `address` is an IPv4 address that responds to a ping from the node's network. */
 export async function expectReachable(node: TestNode, address: string): Promise<void> {
   expect(address).toMatch(/^\d+\.\d+\.\d+\.\d+$/);
   expect(await node.namespace.pings(address), `ping of ${address} from the node`).toBe(true);

@@ -1,4 +1,4 @@
-/** The root shell that the tiny guest offers on its serial port. */
+/** Client for the root shell on the serial port of the tiny guest. */
 import { connect, type Socket } from 'node:net';
 import { waitFor } from '../node/wait.ts';
 import { withoutNews } from './serial-shell.ts';
@@ -7,7 +7,7 @@ export class GuestShell {
   #text = '';
   readonly #socket: Socket;
 
-  /** `path`: the socket behind the guest's serial port. */
+  /** `path` is the Unix socket of the guest's serial port. */
   constructor(path: string) {
     this.#socket = connect(path);
     this.#socket.on('data', (chunk) => {
@@ -23,15 +23,15 @@ export class GuestShell {
     }).then(() => true);
   }
 
-  /** Types a line and does not wait for it. */
+  /** Types a line without waiting for its output. */
   type(line: string): void {
     this.#socket.write(`${line}\n`);
   }
 
-  /** What a command prints in the guest. `timeout` in seconds. */
+  /** Runs a command in the guest and returns its output. `timeout` is in seconds. */
   async run(command: string, timeout = 60): Promise<string> {
     this.#text = '';
-    // The marks are written in two parts, so that the echo of the typing does not look like the answer.
+    // The quotes split the markers, so that the echoed command is not mistaken for the output.
     this.type(`echo beg''in; ${command}; echo en''d`);
     const found = await waitFor(() => /^begin\r?\n([\s\S]*)^end/m.exec(this.#text), {
       timeout,
@@ -41,7 +41,7 @@ export class GuestShell {
     return withoutNews((found[1] ?? '').replaceAll('\r', ''));
   }
 
-  /** Waits until what a command prints matches. */
+  /** Runs a command repeatedly until its output matches `wanted`. */
   async sees(command: string, wanted: RegExp): Promise<void> {
     let answer = '';
     await waitFor(

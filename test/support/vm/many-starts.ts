@@ -1,4 +1,4 @@
-/** Many guests that are started at the same moment, and what the node's other callers notice of it. */
+/** Starts many VMs at once and measures the effect on other API callers. */
 import type { ApiSession } from '../node/api-session.ts';
 import type { TestNode } from '../node/node.ts';
 import { sleep } from '../node/wait.ts';
@@ -6,15 +6,18 @@ import { sleep } from '../node/wait.ts';
 export interface ManyStarts {
   /** Exit status of each task. */
   readonly ends: readonly string[];
-  /** Run states of the guests afterwards. */
+  /** Status of each VM afterward. */
   readonly states: readonly string[];
-  /** Milliseconds from the first call until all guests ran. */
+  /** Time in ms from the first start request until all VMs were running. */
   readonly total: number;
-  /** Milliseconds that calls of /version took meanwhile, ascending. */
+  /** Latencies in ms of the /version requests sent during the test, in ascending order. */
   readonly latencies: readonly number[];
 }
 
-/** Makes `count` guests from `first` on, without an operating system and halted before their first instruction, and starts all at once. */
+/**
+ * Creates `count` VMs with VMIDs starting at `first`, and starts them all at once. They have no operating
+ * system and are paused before their first instruction.
+ */
 export async function startMany(
   node: TestNode,
   admin: ApiSession,

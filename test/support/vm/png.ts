@@ -1,13 +1,13 @@
 /**
- * Reads PNG files as far as QEMU's screendump and Chromium's screenshots go: 8 bits a channel, RGB or RGBA, no
- * interlacing. https://www.w3.org/TR/png-3/
+ * Decodes the subset of PNG that QEMU's screendump and Chromium's screenshots use: 8 bits per channel, RGB or
+ * RGBA, no interlacing. See https://www.w3.org/TR/png-3/
  */
 import { inflateSync } from 'node:zlib';
 
 export interface Picture {
   readonly width: number;
   readonly height: number;
-  /** Three bytes a pixel (red, green, blue), row by row. */
+  /** Three bytes per pixel (red, green, blue), row by row. */
   readonly pixels: Uint8Array;
 }
 
@@ -40,7 +40,10 @@ function* chunksOf(file: Buffer): Generator<{ type: string; data: Buffer }> {
   }
 }
 
-/** Takes back the filter of each row (byte 0 of it): every byte was stored as the difference to a prediction. */
+/**
+ * Reverses the PNG row filters. The first byte of each row selects the filter, and the other bytes are stored
+ * as differences from a predicted value.
+ */
 function unfilter(data: Buffer, stride: number, height: number, channels: number): Uint8Array {
   const out = new Uint8Array(stride * height);
   for (let row = 0; row < height; row++) {
@@ -78,7 +81,7 @@ function withoutAlpha(raw: Uint8Array, count: number, channels: number): Uint8Ar
   return pixels;
 }
 
-/** Part of a picture; in pixels from its top left corner. */
+/** Crops the picture to `box`, which is measured in pixels from the top left corner. */
 export function crop(
   picture: Picture,
   box: { x: number; y: number; width: number; height: number },
@@ -91,7 +94,10 @@ export function crop(
   return { width: box.width, height: box.height, pixels };
 }
 
-/** The picture at another size; each new pixel is the mean of the old ones that it covers, or the nearest one. */
+/**
+ * Scales the picture. Each output pixel is the mean of the source pixels it covers, or the nearest source
+ * pixel when upscaling.
+ */
 export function resize(picture: Picture, width: number, height: number): Picture {
   if (picture.width === width && picture.height === height) return picture;
   const pixels = new Uint8Array(width * height * 3);
@@ -109,7 +115,9 @@ export function resize(picture: Picture, width: number, height: number): Picture
 
 type Range = readonly [from: number, to: number];
 
-/** Old pixels [from, to) below new pixel `index`, at least one. */
+/**
+ * Returns the range [from, to) of source pixels that output pixel `index` covers. The range is never empty.
+ */
 function covered(index: number, newSize: number, oldSize: number): Range {
   const from = Math.floor((index * oldSize) / newSize);
   return [from, Math.max(from + 1, Math.floor(((index + 1) * oldSize) / newSize))];
@@ -125,16 +133,16 @@ function meanOf(picture: Picture, rows: Range, columns: Range, channel: number):
 }
 
 export interface Likeness {
-  /** Share of pixels (0..1) whose three channels all differ by at most `tolerance`. */
+  /** Fraction of pixels (0..1) in which no channel differs by more than `tolerance`. */
   readonly equal: number;
   /**
-   * The same for the pixels that are not of the first picture's most common colour. A text screen is nearly all
-   * background: a blank canvas would be 95 % equal to it, but its writing is not there.
+   * Like `equal`, but ignores pixels that have the first picture's most common color. A text screen is almost
+   * entirely background, so a blank canvas would be 95% equal to it despite having no text.
    */
   readonly equalContent: number;
 }
 
-/** Compares two pictures; the second one is brought to the size of the first. */
+/** Compares two pictures after scaling the second to the size of the first. */
 export function likeness(expected: Picture, actual: Picture, tolerance = 32): Likeness {
   const other = resize(actual, expected.width, expected.height);
   const background = commonColour(expected);
@@ -152,14 +160,14 @@ export function likeness(expected: Picture, actual: Picture, tolerance = 32): Li
   return { equal: equal / count, equalContent: content === 0 ? 1 : equalContent / content };
 }
 
-/** Number of different colours; a screen on which nothing was drawn has one. */
+/** Returns the number of distinct colors. A blank screen has exactly one. */
 export function colourCount(picture: Picture): number {
   const colours = new Set<number>();
   for (let i = 0; i < picture.width * picture.height; i++) colours.add(colourAt(picture, i));
   return colours.size;
 }
 
-/** Share of pixels (0..1) that have exactly this colour, 0xRRGGBB. */
+/** Returns the fraction of pixels (0..1) that exactly match `color` (0xRRGGBB). */
 export function colourShare(picture: Picture, colour: number): number {
   const count = picture.width * picture.height;
   let found = 0;
@@ -167,7 +175,7 @@ export function colourShare(picture: Picture, colour: number): number {
   return found / count;
 }
 
-/** Largest difference of a channel at pixel `index` of two pictures of one size. */
+/** Returns the largest per-channel difference at pixel `index` between two pictures of the same size. */
 function distance(a: Uint8Array, b: Uint8Array, index: number): number {
   let largest = 0;
   for (let at = index * 3; at < index * 3 + 3; at++)

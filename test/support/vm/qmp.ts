@@ -1,6 +1,6 @@
 /**
- * The few lines of QMP that tests need, written apart from the product's client on purpose: what a test claims about a
- * guest must not rest on the code under test. https://www.qemu.org/docs/master/interop/qmp-spec.html
+ * A minimal QMP client for tests. It is deliberately separate from Ryokan's client, so that assertions about
+ * a guest do not depend on the code under test. See https://www.qemu.org/docs/master/interop/qmp-spec.html
  */
 import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
@@ -12,7 +12,9 @@ interface QmpReply {
   readonly event?: string;
 }
 
-/** One connection to a QMP socket. A QEMU monitor serves one client at a time: close it soon. */
+/**
+ * A connection to a QMP socket. Close it promptly, because a QEMU monitor serves only one client at a time.
+ */
 export class QmpConnection {
   readonly #socket: Socket;
   readonly #lines: AsyncIterator<string>;
@@ -33,7 +35,7 @@ export class QmpConnection {
     return connection;
   }
 
-  /** Runs a command and gives its return value; events in between are passed over. */
+  /** Runs a command and returns its result. Ignores events that arrive before the response. */
   async execute(command: string, args: Record<string, unknown> = {}): Promise<unknown> {
     this.#socket.write(`${JSON.stringify({ execute: command, arguments: args })}\n`);
     for (;;) {
@@ -51,7 +53,7 @@ export class QmpConnection {
   }
 }
 
-/** One command on a socket of its own connection. */
+/** Connects to the QMP socket, runs one command and disconnects. */
 export async function qmp(path: string, command: string, args?: Record<string, unknown>): Promise<unknown> {
   const connection = await QmpConnection.open(path);
   try {
@@ -61,7 +63,7 @@ export async function qmp(path: string, command: string, args?: Record<string, u
   }
 }
 
-/** Writes what the guest's screen shows now as a PNG file, by QEMU's own hand. */
+/** Tells QEMU to save the guest's current screen as a PNG file. */
 export async function screendump(qmpPath: string, file: string): Promise<void> {
   await qmp(qmpPath, 'screendump', { filename: file, format: 'png' });
 }

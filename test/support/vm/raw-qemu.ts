@@ -1,6 +1,6 @@
 /**
- * Starts QEMU by hand, without the product: for tests of the test images themselves, and as the raw figure that the
- * product's start is compared with.
+ * Starts QEMU directly, without Ryokan. Used to test the test images themselves and to measure the baseline
+ * for Ryokan's VM start time.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,13 +10,16 @@ import { waitFor } from '../node/wait.ts';
 import { qmp, screendump } from './qmp.ts';
 
 export interface RawQemuOptions {
-  /** Existing directory for sockets and the serial log; short, as Unix socket paths end at 107 bytes. */
+  /**
+   * Existing directory for the sockets and the serial log. Keep the path short, because Unix socket paths are
+   * limited to 107 bytes.
+   */
   readonly directory: string;
-  /** Arguments after the defaults: disks, network, more devices. */
+  /** Arguments appended to the defaults, for disks, networking and other devices. */
   readonly args: readonly string[];
-  /** Program and arguments before `qemu-system-x86_64`, such as `ip netns exec NAME`. */
+  /** Wrapper command placed before `qemu-system-x86_64`, such as `ip netns exec NAME`. */
   readonly prefix?: readonly string[];
-  /** MiB; default 512. */
+  /** Memory size in MiB. Defaults to 512. */
   readonly memory?: number;
 }
 
@@ -45,17 +48,20 @@ export class RawQemu {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Throws what QEMU said when it has ended. */
+  /** Throws an error containing QEMU's stderr if QEMU has exited. */
   demandRunning(): void {
     if (!this.running) throw new Error(`QEMU has ended: ${this.#stderr}`);
   }
 
-  /** All that the guest wrote on its first serial port. */
+  /** Returns everything the guest has written to its first serial port. */
   async serialLog(): Promise<string> {
     return readFile(join(this.#directory, 'serial.log'), 'latin1').catch(() => '');
   }
 
-  /** Waits until the serial log has `pattern`; gives seconds since the call. Fails at once when QEMU has ended. */
+  /**
+   * Waits until the serial log matches `pattern` and returns the elapsed time in seconds. Fails immediately
+   * if QEMU has exited.
+   */
   async serialShows(pattern: RegExp, timeout: number): Promise<number> {
     const begun = performance.now();
     let log = '';
@@ -80,7 +86,7 @@ export class RawQemu {
     return screendump(this.qmpPath, file);
   }
 
-  /** Waits until the QEMU process has ended by itself. */
+  /** Waits for the QEMU process to exit on its own. */
   async ended(timeout: number): Promise<void> {
     await waitFor(() => !this.running, { timeout, what: 'the end of the QEMU process' });
   }
@@ -92,7 +98,7 @@ export class RawQemu {
   }
 }
 
-/** Starts QEMU under TCG with QMP, a serial log and a guest agent port; resolves when QMP answers. */
+/** Starts QEMU under TCG with QMP, a serial log and a guest agent port. Resolves once QMP responds. */
 export async function startRawQemu(options: RawQemuOptions): Promise<RawQemu> {
   const { directory } = options;
   const args = [

@@ -1,4 +1,7 @@
-/** A guest that writes numbered, checksummed records to its disk and reports each one when it is written; see record-guest.s. */
+/**
+ * A guest that writes numbered, checksummed records to its disk and reports each record after writing it. See
+ * record-guest.s.
+ */
 import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,14 +10,14 @@ import { projectRoot } from '../node/node.ts';
 
 export interface WrittenRecord {
   readonly number: number;
-  /** Differs from boot to boot. */
+  /** Boot ID, which is different for every boot. */
   readonly boot: number;
 }
 
 const sectorSize = 512;
 const magic = 0x43455252;
 
-/** Makes an empty disk image boot into the guest. */
+/** Writes the record guest into the boot sector of an empty disk image. */
 export async function installRecordGuest(image: string): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-record-'));
   const [object, code] = [join(folder, 'guest.o'), join(folder, 'guest.bin')];
@@ -32,11 +35,14 @@ export async function installRecordGuest(image: string): Promise<void> {
   }
 }
 
-/** Value of the option `args` of a VM that reports to the file `path`, which any node appends to. */
+/**
+ * Returns the value of the VM option `args` that sends the guest's reports to the file `path`. Whichever node
+ * runs the VM appends to that file.
+ */
 export const reportTo = (path: string): string =>
   `-chardev file,id=reports,path=${path},append=on -device isa-debugcon,iobase=0xe9,chardev=reports`;
 
-/** What was reported so far, in order. */
+/** Returns the records reported so far, in order. */
 export async function readReports(path: string): Promise<WrittenRecord[]> {
   const bytes = await readFile(path);
   return Array.from({ length: Math.floor(bytes.length / 8) }, (_, index) => ({
@@ -46,8 +52,8 @@ export async function readReports(path: string): Promise<WrittenRecord[]> {
 }
 
 /**
- * What is wrong with a run: a reported record that the disk does not have, one that was written twice, or a boot that went on after
- * the next one had begun.
+ * Checks the reports against the disk and describes each violation: a reported record that is missing from
+ * the disk, a record that was written twice, or a boot that kept writing after the next boot started.
  */
 export async function recordFaults(image: string, reports: readonly WrittenRecord[]): Promise<string[]> {
   const faults: string[] = [];

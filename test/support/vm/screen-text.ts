@@ -1,10 +1,13 @@
-/** Reads the text back from the picture of a console, by the font that it was drawn with. */
+/** Recognizes the text in a console screenshot by matching it against the glyphs of the console font. */
 import { cellHeight, cellWidth, Font } from '../../../packages/server/src/console/screen/font.ts';
 import type { Picture } from './png.ts';
 
 const font = Font.read();
 
-/** Shapes of characters by their rows; what looks alike is the first of them. */
+/**
+ * Builds a map from glyph bitmap to character. Among characters with identical glyphs, the lowest code point
+ * wins.
+ */
 function shapes(): ReadonlyMap<string, string> {
   const known = new Map<string, string>();
   for (let code = 0x20; code < 0x10000; code++) {
@@ -17,7 +20,10 @@ function shapes(): ReadonlyMap<string, string> {
 
 const known = shapes();
 
-/** Lines of text without blanks at their ends; `?` for what is no character of the font. Whatever is not black is ink. */
+/**
+ * Returns the text on the screen with trailing spaces trimmed from each line. Unrecognized glyphs become `?`.
+ * Every non-black pixel counts as foreground.
+ */
 export function screenText(picture: Picture): string {
   const lines: string[] = [];
   for (let y = 0; y + cellHeight <= picture.height; y += cellHeight) {

@@ -1,8 +1,14 @@
-/** The root shell that the tiny guest offers on its serial port, by the port's socket on the host. */
+/**
+ * Runs commands in the root shell on the tiny guest's serial port, through the port's Unix socket on the
+ * host.
+ */
 import { connect } from 'node:net';
 import { waitFor } from '../node/wait.ts';
 
-/** Reads the port from now on until `pattern` shows; `send` is typed first. Gives the match. Seconds. */
+/**
+ * Connects to the serial port, types `send` if given, and waits until the output matches `pattern`. Returns
+ * the match. `timeout` is in seconds.
+ */
 export async function onSerial(
   path: string,
   pattern: RegExp,
@@ -31,15 +37,18 @@ export const booted = (path: string): Promise<unknown> => onSerial(path, /ready 
 
 let count = 0;
 
-/** Runs a command in the guest's shell and gives what it wrote. */
+/** Runs a command in the guest's shell and returns its output. */
 export async function inGuest(path: string, command: string): Promise<string> {
   const number = ++count;
-  // Written in two parts, so that the echo of what is typed is no answer.
+  // The markers are split with quotes so that the terminal's echo of the command does not match the pattern.
   const send = `echo "beg""in-${number}"; ${command}; echo "done""-${number}"\n`;
   const pattern = new RegExp(`begin-${number}\\r?\\n([^]*?)done-${number}\\r?\\n`);
   const [, printed = ''] = await onSerial(path, pattern, { send, timeout: 30 });
   return withoutNews(printed.replaceAll('\r', '')).trim();
 }
 
-/** What the tiny guest tells on its own while a command runs, such as an address that it has got, is no answer. */
+/**
+ * Removes the status lines that the tiny guest prints asynchronously, such as a new DHCP address, from a
+ * command's output.
+ */
 export const withoutNews = (text: string): string => text.replace(/^ryokan-guest: .*\n/gm, '');

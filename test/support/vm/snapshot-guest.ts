@@ -1,6 +1,7 @@
 /**
- * A running guest with memory and two disks, one with snapshots inside its image and one with snapshots as layers, and
- * all that must be true of it whatever went wrong before: configuration, images and QEMU agree, nothing is left over.
+ * A running VM for snapshot tests. One of its two disks uses internal snapshots and the other uses a volume
+ * chain. Also checks the invariants that must hold after any failure: the config, the images and QEMU agree,
+ * and nothing has leaked.
  */
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,10 +19,16 @@ import { QmpConnection } from './qmp.ts';
 import { booted, inGuest } from './serial-shell.ts';
 
 const vmid = 700;
-/** The layered disk is no disk of an I/O thread: QEMU 7.2 cannot change its layers then. */
+/**
+ * The volume-chain disk does not use an I/O thread, because QEMU 7.2 cannot change the layers of a disk that
+ * does.
+ */
 const disks = { sda: 'scsi0', vda: 'virtio0' } as const;
 
-/** Short to call: the echo of a long line is broken. */
+/**
+ * Shell functions defined in the guest to keep commands short, because the terminal wraps the echo of long
+ * lines.
+ */
 const shellFunctions = [
   'put() { echo $W | dd of=/dev/$1 conv=fsync 2>/dev/null; }',
   'get() { dd if=/dev/$1 count=1 iflag=direct 2>/dev/null | head -n 1; }',
@@ -44,7 +51,7 @@ export class SnapshotGuest {
   private constructor(
     readonly node: TestNode,
     readonly admin: ApiSession,
-    /** Folder of the storage with layers. */
+    /** Directory of the volume-chain storage. */
     private readonly chain: string,
   ) {}
 
@@ -106,12 +113,12 @@ export class SnapshotGuest {
     return this.admin.run(verb, this.path(rest), parameters);
   }
 
-  /** The same for a task that may end in any way. */
+  /** Like `run`, but does not require the task to succeed. */
   async attempt(verb: Verb, rest: string, parameters?: Parameters): Promise<TaskEnd> {
     return this.admin.taskEnd(await this.admin.call<string>(verb, this.path(rest), parameters), 120);
   }
 
-  /** As the storage's page does. */
+  /** Deletes a volume with the same request that the storage page of the UI sends. */
   async removeVolume(volid: string): Promise<void> {
     const [storage = ''] = volid.split(':');
     await this.admin.run(
@@ -133,25 +140,28 @@ export class SnapshotGuest {
     return rows.filter((row) => row.name !== 'current');
   }
 
-  /** What the guest was told last. */
+  /** The word most recently passed to `remember`. */
   get word(): string {
     return this.#word;
   }
 
-  /** The guest's memory and both disks hold this word from now on. */
+  /** Stores `word` in the guest's memory and on both disks. */
   async remember(word: string): Promise<void> {
     this.#word = word;
     await inGuest(this.port, `remember ${word}`);
   }
 
-  /** The words in memory and on the disks; the guest has to answer for that. */
+  /** Reads the words back from memory and both disks. Requires a responsive guest. */
   async recall(): Promise<string> {
     return (await inGuest(this.port, 'recall')).replaceAll('\n', ' ');
   }
 
-  /** Everything that has to be true between two tasks. `after`: what was done, for the message. */
+  /**
+   * Asserts all invariants that must hold between tasks. `after` describes the preceding action for failure
+   * messages.
+   */
   async demandSound(after: string): Promise<void> {
-    // The daemon looks after a QEMU that has ended with its task.
+    // If QEMU exited together with the task, wait for the daemon to clean up.
     await waitFor(() => this.#records().length === 0, {
       timeout: 30,
       what: () => `the end of ${JSON.stringify(this.#records())} ${after}`,
@@ -168,7 +178,7 @@ export class SnapshotGuest {
     if (running) await this.#demandQemu(after);
   }
 
-  /** Undo records in node.db, and locks that somebody holds who is alive. */
+  /** Returns the undo records in node.db and the locks held by live processes. */
   #records(): unknown[] {
     const db = openSqlite(join(this.node.dataDir, 'node.db'));
     try {
@@ -182,7 +192,9 @@ export class SnapshotGuest {
     }
   }
 
-  /** Each image has the snapshots that the configuration says, each volume of memory belongs to something. */
+  /**
+   * Asserts that each image has the snapshots listed in the config and that no VM state volume is orphaned.
+   */
   async #demandImages(after: string, config: Record<string, string>): Promise<void> {
     const states = config.vmstate === undefined ? [] : [config.vmstate];
     const kept: Record<keyof typeof disks, string[]> = { sda: [], vda: [] };
@@ -213,13 +225,16 @@ export class SnapshotGuest {
     return join(this.node.dataDir, `storage/images/${vmid}`);
   }
 
-  /** QEMU runs the guest, does nothing else, and has just the images open that the disk rests on. */
+  /**
+   * Asserts that the guest is running, that no job or migration is active, and that QEMU has exactly the
+   * images of the backing chain open.
+   */
   async #demandQemu(after: string): Promise<void> {
     const qmp = await QmpConnection.open(this.node.guestSocket(vmid, 'qmp'));
     try {
       expect(await qmp.execute('query-status'), after).toMatchObject({ status: 'running' });
       const jobs = (await qmp.execute('query-jobs')) as { status: string }[];
-      // One that is over and was not taken from the list harms nobody.
+      // A concluded job that was never dismissed is harmless.
       expect(
         jobs.filter(({ status }) => status !== 'concluded'),
         after,
@@ -233,7 +248,8 @@ export class SnapshotGuest {
       const { stdout } = await run('qemu-img', ['info', '-U', '--backing-chain', '--output=json', top]);
       const files = (JSON.parse(stdout) as { filename: string }[]).map(({ filename }) => filename);
       expect([...open].sort(), `open files ${after}`).toEqual(files.sort());
-      // Filter, image and file of the internal one; filter and two for each layer of the other.
+      // The disk with internal snapshots has three block nodes: filter, format and file. The volume-chain
+      // disk has a filter plus two nodes per layer.
       const own = nodes.filter((node) => /disk-0/.test(node.file)).length;
       expect(own, `block nodes ${after}`).toBe(3 + 1 + 2 * files.length);
     } finally {

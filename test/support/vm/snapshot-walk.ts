@@ -1,20 +1,29 @@
-/** Operations on a guest's snapshots and its saved memory, and how each is broken at its steps. */
+/** Defines snapshot and suspend-to-disk operations on a guest and injects a fault at each of their steps. */
 import { expect } from 'vitest';
 import type { TaskEnd } from '../node/api-session.ts';
 import type { FaultAction, FaultPlan, Faults } from '../node/faults.ts';
 import type { SnapshotGuest } from './snapshot-guest.ts';
 
 export interface Operation {
-  /** Brings the guest into the state that the operation begins with, whatever the one before has left. */
+  /**
+   * Puts the guest into the operation's starting state, regardless of what the previous operation left
+   * behind.
+   */
   readonly before: (guest: SnapshotGuest, word: string) => Promise<unknown>;
   readonly act: (guest: SnapshotGuest) => Promise<TaskEnd>;
-  /** Has it done what it is for? */
+  /** Returns whether the operation has taken effect. */
   readonly isDone: (guest: SnapshotGuest) => Promise<boolean>;
-  /** What the guest may hold afterwards instead of what it was told: the word in the snapshot. */
+  /**
+   * The word saved in the snapshot. After the operation, the guest may hold this word instead of the most
+   * recent one.
+   */
   readonly also?: string;
 }
 
-/** The snapshot that is made and removed, and the one that rollbacks go back to, with the word in it. */
+/**
+ * Snapshot names. The tests create and delete the first snapshot and roll back to the second, which also
+ * stores its own name as the word.
+ */
 const made = 'made';
 const kept = 'kept';
 
@@ -34,7 +43,10 @@ async function withoutMade(guest: SnapshotGuest, word: string): Promise<void> {
 const isMade = async (guest: SnapshotGuest) => (await find(guest, made)) !== undefined;
 const runs = async (guest: SnapshotGuest) => (await guest.status()) === 'running';
 
-/** A guest that was stopped on its way back to a snapshot has lost its memory: it goes the rest of the way. */
+/**
+ * Gets the guest running again. A suspended guest is resumed. A guest that stopped during a rollback has lost
+ * its memory, so the rollback is repeated.
+ */
 async function comeBack(guest: SnapshotGuest): Promise<void> {
   if (await runs(guest)) return;
   if ((await guest.config()).vmstate !== undefined) {
@@ -101,8 +113,9 @@ export const operations = {
 export type OperationName = keyof typeof operations;
 
 /**
- * Breaks an operation at one step and looks whether all is well then. Gives the task's log, and the name of the step;
- * undefined when the operation has no such step and so went through.
+ * Injects a fault at one step of an operation and then checks all invariants. Returns the task log and, in
+ * `broken`, the name of the step. `broken` is undefined if the operation has no such step and ran to
+ * completion.
  */
 export async function breakAt(
   guest: SnapshotGuest,
@@ -118,7 +131,7 @@ export async function breakAt(
   const broken = await faults.disarm();
   const after = `after ${name}, step ${step} (${broken}): ${action}, '${exitstatus}'\n${log.join('\n')}`;
   if (process.env.RYOKAN_TEST_VERBOSE) console.log(new Date().toISOString(), after);
-  // A warning says what is left to a person.
+  // Remove any volume that a warning tells the user to remove manually.
   const [, useless] = /failed to remove the saved memory '(.*)', which/.exec(log.join('\n')) ?? [];
   if (useless !== undefined) await guest.removeVolume(useless);
   const failed = log.filter((line) => line.startsWith('failed to revert'));
@@ -130,12 +143,12 @@ export async function breakAt(
     expect(allowed, after).toContain(await guest.recall());
   }
   if (broken === undefined) expect(exitstatus).toBe('OK');
-  // A task that was stopped or has failed may have done its work before; one that went well has.
+  // A successful task must have taken effect. A stopped or failed task may or may not have.
   if (/^(?:OK|WARNINGS)/.test(exitstatus)) expect(await operation.isDone(guest), after).toBe(true);
   return { broken, log };
 }
 
-/** Breaks an operation at each step until there is none any more. */
+/** Repeats the operation, injecting a fault at each step in turn, until no steps remain. */
 export async function walk(
   guest: SnapshotGuest,
   faults: Faults,

@@ -1,12 +1,12 @@
 /**
- * The beginning of a SPICE connection as a viewer makes it: CONNECT to the proxy, TLS, link message, password
- * (spice-protocol: "Connection establishment").
+ * Performs the SPICE handshake like a viewer: CONNECT to the proxy, TLS, link message, password. See
+ * "Connection establishment" in spice-protocol.
  */
 import { constants, createPublicKey, publicEncrypt } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 
-/** What `POST …/spiceproxy` answers, as far as a connection needs it. */
+/** The fields of the `POST …/spiceproxy` response that are needed to connect. */
 export interface SpiceFields {
   readonly type: string;
   readonly host: string;
@@ -18,9 +18,9 @@ export interface SpiceFields {
 }
 
 export interface SpiceLink {
-  /** 0: the server has taken the link message. */
+  /** 0 if the server accepted the link message. */
   readonly error: number;
-  /** 0: the password is right; 7: permission denied. */
+  /** 0 if the password is correct, 7 for permission denied. */
   readonly result: number;
   /** Subject of the certificate behind the proxy, `O=…,CN=…`. */
   readonly subject: string;
@@ -29,10 +29,14 @@ export interface SpiceLink {
 const magic = 0x51444552; // "REDQ", little-endian
 const mainChannel = 1;
 
-/** Rejects with the proxy's status line when that refuses, and when TLS is not by the authority of `fields`. */
+/**
+ * Performs the handshake. Rejects with the proxy's status line if the proxy refuses the connection. Also
+ * rejects if the server certificate is not signed by `fields.ca`.
+ */
 export async function linkSpice(fields: SpiceFields): Promise<SpiceLink> {
   const proxied = await throughProxy(fields);
-  // The host is a ticket; viewers compare the subject instead.
+  // Skip the host name check, because `host` contains a ticket. Viewers compare the certificate subject
+  // instead.
   const socket = connectTls({ socket: proxied, ca: fields.ca, checkServerIdentity: () => undefined });
   try {
     await new Promise<void>((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject));
@@ -65,7 +69,7 @@ function header(size: number): Buffer {
   return bytes;
 }
 
-/** Asks the proxy the way GLib does, which viewers use. */
+/** Opens a tunnel through the proxy with the same CONNECT request as GLib, which viewers use. */
 export async function throughProxy(fields: SpiceFields): Promise<Socket> {
   const { hostname, port } = new URL(fields.proxy);
   const socket = connect(Number(port), hostname);
@@ -90,7 +94,7 @@ export async function throughProxy(fields: SpiceFields): Promise<Socket> {
   throw new Error(status);
 }
 
-/** Reads exactly so many bytes; rejects when the connection ends before. */
+/** Returns a function that reads exactly `length` bytes and rejects if the connection closes first. */
 function reader(socket: NodeJS.ReadableStream): (length: number) => Promise<Buffer> {
   let bytes = Buffer.alloc(0);
   let wake: () => void = () => {};
