@@ -42,11 +42,11 @@ it.each([
     `Rename it\n\n# ------------------------ >8 ------------------------\ndiff --git a b\n`,
     'the body is missing',
   ],
-])('refuses %j', (message, reason) => {
+])('rejects %j', (message, reason) => {
   expect(refusal(message)).toContain(reason);
 });
 
-it('is switched on by the command in docs/contributing.md', () => {
+it('is enabled by the command in docs/contributing.md', () => {
   const git = (...args: string[]) =>
     execFileSync('git', ['-C', folder, ...args], { encoding: 'utf8', stdio: 'pipe' });
   git('init', '--quiet');

@@ -29,7 +29,7 @@ function listedAreas(): string[] {
     .sort();
 }
 
-test('the guide lists exactly the areas of which operations are missing, once each', () => {
+test('the compatibility guide lists each incomplete API area exactly once, and no other areas', () => {
   const incomplete = incompleteAreas();
   expect(incomplete.length).toBeGreaterThan(0);
   expect(listedAreas()).toEqual(incomplete);

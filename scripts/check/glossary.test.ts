@@ -8,12 +8,12 @@ const glossary = readGlossary(`
 | Default, Default gateway | 既定値, デフォルトゲートウェイ | \`デフォルト\` |
 `);
 
-test('words to avoid are found as whole words, with their place', () => {
+test('reports discouraged words with their location and matches whole words only', () => {
   const texts = [['a', 'Sender of the packet'] as const, ['b', 'A resender'] as const];
   expect(deviations(glossary, 'en', texts)).toEqual(["a: avoid 'sender': Sender of the packet"]);
 });
 
-test('a term of the glossary may contain one', () => {
+test('allows a glossary term that contains a discouraged word', () => {
   const texts = [['a', 'デフォルトゲートウェイ'] as const, ['b', 'デフォルトの値'] as const];
   expect(deviations(glossary, 'ja', texts)).toHaveLength(1);
 });

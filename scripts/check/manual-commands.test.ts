@@ -54,7 +54,7 @@ function problemOf(request: Received): string | undefined {
   return checked.errors && `${found.method.id}: ${JSON.stringify(checked.errors)}`;
 }
 
-it('has commands', () => expect(commands.length).toBeGreaterThan(60));
+it('finds the commands in the guide', () => expect(commands.length).toBeGreaterThan(60));
 
 it.each(commands)('%s', async (command) => {
   const problems: string[] = [];

@@ -8,14 +8,14 @@ const source = `
   )\`\${list.map((one) => \`\${one}}\`).join('}')} and \${rest}\`);
 `;
 
-describe('messages of a source text', () => {
-  it('are found with their values numbered', () => {
+describe('messages in source code', () => {
+  it('are extracted with numbered placeholders', () => {
     expect(messagesIn(source, 'a.ts')).toEqual([
       { id: 'a.gone', text: "'{0}' is gone", values: ['name'], path: 'a.ts' },
       expect.objectContaining({ id: 'a.nested', text: '{0} and {1}' }),
     ]);
   });
-  it('need a Japanese text with values that they have', () => {
+  it('require a Japanese translation that uses only their placeholders', () => {
     const found = messagesIn(source, 'a.ts');
     expect(problemsOf(found, {}, { 'a.gone': '{0} はありません', 'a.nested': '{1} と {0}' })).toEqual([]);
     expect(problemsOf(found, {}, { 'a.gone': '{1} はありません' })).toEqual([
@@ -23,7 +23,7 @@ describe('messages of a source text', () => {
       "'a.gone' has a value that the message lacks: {1} はありません",
     ]);
   });
-  it('keep one text per ID, and leave no translation behind', () => {
+  it('are checked for conflicting texts, embedded English errors and unused translations', () => {
     const found = [
       ...messagesIn(source, 'a.ts'),
       { id: 'a.gone', text: 'gone', values: ['messageOf(error)'], path: 'b.ts' },

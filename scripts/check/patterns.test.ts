@@ -117,7 +117,7 @@ function slowest(pattern: string, flags: string): number {
   return worst;
 }
 
-test('no pattern is slow on a hostile text', { timeout: 120_000 }, () => {
+test('no regular expression is slow on adversarial input', { timeout: 120_000 }, () => {
   const all = new Map([...inSources(), ...inSchemas()].map((one) => [`${one.pattern}/${one.flags}`, one]));
   expect(all.size).toBeGreaterThan(400);
   const slow: string[] = [];
@@ -129,7 +129,7 @@ test('no pattern is slow on a hostile text', { timeout: 120_000 }, () => {
   expect(slow).toEqual([]);
 });
 
-test('the timing notices what it is there for', { timeout: 60_000 }, () => {
+test('the timing check detects a quadratic pattern and passes a linear one', { timeout: 60_000 }, () => {
   expect(slowest('\\s+$', '')).toBeGreaterThan(limit);
   expect(slowest('^x: a*$', '')).toBeLessThan(limit);
 });

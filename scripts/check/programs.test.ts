@@ -16,7 +16,7 @@ qemu-utils: qemu-img
 const lists = { node: new Set(['qemu-utils']), tests: new Set<string>() };
 const check = (path: string, text: string) => missingProgramPackages([{ path, text }], owners, lists);
 
-test('programs by name, by path, behind wrappers and in scripts', () => {
+test('finds programs started by name, by path, through wrappers and in shell scripts', () => {
   const text = `
     await run('qemu-img', ['info']);
     spawnSync('mount', args);
@@ -36,7 +36,7 @@ test('programs by name, by path, behind wrappers and in scripts', () => {
   expect(commandsIn('if mkfifo a; then exec cat <a; fi')).toEqual(expect.arrayContaining(['mkfifo', 'cat']));
 });
 
-test('a package that is not listed where it is needed', () => {
+test('reports a program whose package is unknown or missing from the package list', () => {
   expect(check('packages/server/src/a.ts', "run('qemu-img', []); run('cat', [])")).toEqual([]);
   expect(check('packages/server/src/a.ts', "run('setfacl', [])")).toEqual([
     "packages/server/src/a.ts starts 'setfacl' of the package acl, which is not in packaging/debian-packages.txt",
@@ -45,7 +45,7 @@ test('a package that is not listed where it is needed', () => {
   expect(check('test/a.test.ts', "run('unheard-of', [])")[0]).toContain('does not say which package has it');
 });
 
-test('a record that dpkg refutes', () => {
+test('reports an entry of programs.txt that contradicts dpkg', () => {
   const search =
     'acl: /usr/bin/getfacl\nfileutils: /bin/cat\ndiversion by dash from: /bin/sh\nlibc6:amd64: /usr/bin/other';
   expect(wrongRecords(owners, search)).toEqual([

@@ -18,7 +18,7 @@ const start = method('qemu.start', 'POST', '/nodes/{node}/qemu/{vmid}/status/sta
 const stop = method('qemu.stop', 'POST', '/nodes/{node}/qemu/{vmid}/status/stop');
 const own = method('events', 'GET', '/events');
 
-test('an operation counts when it has a handler, whatever its path parameters are called', () => {
+test('counts an operation that has a handler, regardless of its path parameter names', () => {
   const operations = [
     'GET /version',
     'POST /nodes/{node}/qemu/{id}/status/start',
@@ -39,7 +39,7 @@ test('an operation counts when it has a handler, whatever its path parameters ar
   );
 });
 
-test('handlers are found by calling their registration, which may look at its services', () => {
+test('finds handlers by calling their registration functions with stub services', () => {
   const modules = [
     {
       versionHandlers: (table: { on: (one: Method) => void }, services: { settings: { node: string } }) => {

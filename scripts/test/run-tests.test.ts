@@ -13,7 +13,7 @@ afterEach(() => vi.restoreAllMocks());
 
 const lastLine = () => output.trimEnd().split('\n').at(-1);
 
-test('suites are added up, skips come with their reasons', () => {
+test('totals the suites and lists skipped tests with their reasons', () => {
   const code = sumUp([
     { passed: 3, failed: [], unsteady: [], skipped: [{ name: 'a > b', reason: 'no device-mapper' }] },
     { passed: 4, failed: [], unsteady: [], skipped: [] },
@@ -23,24 +23,24 @@ test('suites are added up, skips come with their reasons', () => {
   expect(output).toContain('a > b: no device-mapper');
 });
 
-test('a failure is a failure', () => {
+test('returns exit code 1 and lists the failed tests', () => {
   expect(sumUp([{ passed: 3, failed: ['x > y'], unsteady: [], skipped: [] }])).toBe(1);
   expect(lastLine()).toBe('3 passed, 1 failed, 0 skipped');
   expect(output).toContain('x > y');
 });
 
-test('what passed only at the second try is named', () => {
+test('lists tests that passed only on retry', () => {
   expect(sumUp([{ passed: 3, failed: [], unsteady: ['x > y'], skipped: [] }])).toBe(0);
   expect(output).toMatch(/second try.*:\n {2}x > y/);
 });
 
-test('a run of no test, or of skips only, is a failure', () => {
+test('fails a run in which no test ran or all were skipped', () => {
   expect(sumUp([])).toBe(1);
   expect(sumUp([{ passed: 0, failed: [], unsteady: [], skipped: [{ name: 'a', reason: 'b' }] }])).toBe(1);
   expect(output).toContain('No test ran.');
 });
 
-test('repeats only the tests that were asked for', () => {
+test('keeps the test name filter for the retry', () => {
   expect(optionsOf(['storage-backends', '-t', 'lvmthin'])).toEqual(['-t', 'lvmthin']);
   expect(optionsOf(['test/integration/storage.test.ts'])).toEqual([]);
 });

@@ -58,16 +58,16 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test('passed tests are counted', () => {
+test('counts passed tests', () => {
   expect(result.passed).toBe(3);
 });
 
-test('skipped tests have their reason', () => {
+test('reports skipped tests with their reason', () => {
   expect(result.skipped).toContainEqual({ name: 'good.test.ts > away', reason: 'no such hardware' });
   expect(result.skipped).toContainEqual({ name: 'good.test.ts > silent', reason: 'no reason given' });
 });
 
-test('failures of tests, hooks, files and stray promises all count', () => {
+test('counts failed tests, failed hooks, broken imports and unhandled rejections as failures', () => {
   expect(result.failed).toContain('bad.test.ts > wrong');
   expect(result.failed.find((one) => one.startsWith('broken.test.ts: '))).toContain('missing.ts');
   expect(result.failed.find((one) => one.startsWith('hook.test.ts: '))).toContain('no set-up');

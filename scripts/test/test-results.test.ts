@@ -8,7 +8,7 @@ const file = (name: string, passed: number, failed: string[] = []) => ({
   skipped: [{ name: `${name} > away`, reason: 'no such hardware' }],
 });
 
-test('files are added up', () => {
+test('totals the results of all files', () => {
   expect(secondTry([file('a', 3), file('b', 1, ['b > x'])], [])).toMatchObject({
     passed: 4,
     failed: ['b > x'],
@@ -17,7 +17,7 @@ test('files are added up', () => {
   });
 });
 
-test('a file that ran again counts once, and what failed at first stays named', () => {
+test('counts a retried file once and reports tests that failed only at first as flaky', () => {
   const first = [file('a', 3), file('b', 1, ['b > x', 'b > y'])];
   expect(secondTry(first, [file('b', 2, ['b > y'])])).toMatchObject({
     passed: 5,
@@ -27,7 +27,7 @@ test('a file that ran again counts once, and what failed at first stays named', 
   });
 });
 
-test('what breaks only at the second try, and errors that belong to no file, are failures', () => {
+test('counts new failures in the retry and errors outside any file as failures', () => {
   const stray = { passed: 0, failed: ['error outside of a test: x'], skipped: [] };
   const result = secondTry([file('a', 1, ['a > x']), stray], [file('a', 1, ['a > z'])]);
   expect(result.failed).toEqual(['error outside of a test: x', 'a > z']);

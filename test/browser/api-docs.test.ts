@@ -39,7 +39,7 @@ const heading = (page: Page) => page.getByRole('article').getByRole('heading', {
 const scrollsSideways = (page: Page) =>
   page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
 
-test('a link to an operation survives the login and shows parameters, permission, result and examples', async () => {
+test('a link to an operation survives the login and shows its parameters and examples', async () => {
   const { page, problems } = await open('/api-docs/POST/nodes/{node}/qemu');
   expect(await heading(page).textContent()).toContain('/nodes/{node}/qemu');
   const parameters = page.getByRole('table', { name: 'Parameters', exact: true });
@@ -55,7 +55,7 @@ test('a link to an operation survives the login and shows parameters, permission
   expect(problems).toEqual([]);
 });
 
-test('by keyboard: search, down to a result, open it', async () => {
+test('finds and opens an operation with the keyboard', async () => {
   const { page } = await open('/api-docs');
   const search = page.getByLabel('Path, keyword or command');
   await search.focus();
@@ -70,12 +70,12 @@ test('by keyboard: search, down to a result, open it', async () => {
   await page.getByRole('link', { name: /^POST/ }).and(page.locator('[aria-current=page]')).waitFor();
 });
 
-test('an address without an operation says so', async () => {
+test('shows a not-found message for an unknown operation', async () => {
   const { page } = await open('/api-docs/GET/no/such');
   await page.getByRole('heading', { name: 'Operation not found' }).waitFor();
 });
 
-test('on a phone, dark, in Japanese: the list, then the operation; nothing sticks out', async () => {
+test('shows the list and an operation without overflow on a phone, in dark mode and Japanese', async () => {
   const { page, problems } = await open('/api-docs', {
     locale: 'ja-JP',
     colorScheme: 'dark',

@@ -62,14 +62,14 @@ async function changesScreen(act: () => Promise<unknown>): Promise<void> {
   await expectSameScreen(canvas, node.guestSocket(vmid, 'qmp'));
 }
 
-test('full screen and back', async () => {
+test('enters and exits full screen', async () => {
   await page.getByRole('button', { name: 'Full screen' }).click();
   await expect.poll(isFull).toBe(true);
   await page.getByRole('button', { name: 'Exit full screen' }).click();
   await expect.poll(isFull).toBe(false);
 });
 
-test('text is typed into the guest', async () => {
+test('types pasted text into the guest', async () => {
   await canvas.click();
   // Leave the boot menu for the boot loader prompt.
   await changesScreen(() => page.keyboard.press('Escape'));
@@ -81,7 +81,7 @@ test('text is typed into the guest', async () => {
   await screenshot(page, 'e2e/7-console-typed');
 });
 
-test('Ctrl+Alt+Del restarts it', async () => {
+test('Ctrl+Alt+Del resets the guest', async () => {
   const qmp = await connectQmp(node.guestSocket(vmid, 'qmp'));
   try {
     const reset = qmp.waitForEvent('RESET', { timeout: 20_000 });
@@ -92,7 +92,7 @@ test('Ctrl+Alt+Del restarts it', async () => {
   }
 });
 
-test('a console whose connection is cut comes back by itself, as does one whose guest is started again', async () => {
+test('reconnects automatically after a lost connection and after a guest restart', async () => {
   const tasks = await admin.get<{ upid: string; type: string }[]>(`${node.path}/tasks`, { source: 'active' });
   const open = tasks.filter((task) => task.type === 'vncproxy');
   // The page must have opened exactly one console, with no unused second proxy task.

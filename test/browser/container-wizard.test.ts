@@ -55,7 +55,7 @@ async function seen(on: Page): Promise<void> {
   expect((box?.x ?? width) + (box?.width ?? 0)).toBeLessThan(width);
 }
 
-test('what is wrong is said at its field, and the step is not left', async () => {
+test('shows validation errors at their fields and stays on the step', async () => {
   await page.getByRole('button', { name: 'Create VM or container' }).click();
   await page.getByRole('menuitem', { name: /^Create container/ }).click();
   await heading('General');
@@ -90,7 +90,7 @@ test('what is wrong is said at its field, and the step is not left', async () =>
   expect(await page.locator('#ostemplate').getAttribute('aria-invalid')).toBe('true');
 });
 
-test('without a template and a catalogue, both are got right there', async () => {
+test('configures a catalog and downloads a template without leaving the wizard', async () => {
   await page.getByRole('button', { name: 'Add template' }).click();
   const dialog = page.getByRole('dialog', { name: 'Add template' });
   await dialog.getByRole('row').filter({ hasText: 'debian' }).first().waitFor();
@@ -118,7 +118,7 @@ test('without a template and a catalogue, both are got right there', async () =>
   await expect.poll(() => page.locator('#ostemplate').inputValue()).toBe('local:vztmpl/busybox_1.36.tar.gz');
 });
 
-test('the keyboard is enough from there to a running container', async () => {
+test('completes the remaining steps with the keyboard and starts the container', async () => {
   const press = async (step: string) => {
     await page.getByRole('button', { name: 'Next', exact: true }).focus();
     await page.keyboard.press('Enter');
@@ -183,7 +183,7 @@ test('the keyboard is enough from there to a running container', async () => {
   ).toEqual([]);
 });
 
-test('on a phone: from the template in its storage', async () => {
+test('creates a container on a phone, starting from a template in the storage view', async () => {
   const phone = await openPage(browser, { session, viewport: { width: 390, height: 844 } });
   await phone.page.goto(`${lab.node.url}/storage/${lab.node.name}/local/vztmpl`);
   await phone.page.locator('table .ry-row-menu').first().click();

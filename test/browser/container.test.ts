@@ -77,7 +77,7 @@ async function finished(type: string): Promise<void> {
   expect(`${type} ${status}`).toMatch(/ (OK|WARNINGS: 1)$/);
 }
 
-test('the summary says how it stands, what it may do and where it is reached', async () => {
+test('the summary shows status, privilege mode, features and IP address', async () => {
   // A link with the wrong guest type redirects to the right page.
   await page.goto(`${lab.node.url}/qemu/${vmid}/summary`);
   await page.waitForURL(`**/lxc/${vmid}/summary`);
@@ -90,7 +90,7 @@ test('the summary says how it stands, what it may do and where it is reached', a
   await page.getByRole('heading', { name: '200 box' }).waitFor();
 });
 
-test('the console takes what is typed and answers', async () => {
+test('the console runs a typed command and shows its output', async () => {
   await open('console');
   await page.getByRole('status').filter({ hasText: 'Connected' }).waitFor();
   await page.keyboard.type('echo "$(hostname)-$((6*7))"\n');
@@ -113,7 +113,7 @@ interface StyleWindow {
   getComputedStyle(element: unknown): { getPropertyValue(name: string): string };
 }
 
-test('a terminal has all its colours, without a style that the policy of the pages forbids', async () => {
+test('the terminal renders colors and bold text without violating the Content Security Policy', async () => {
   const csi = String.raw`\033[`;
   // Split each word in two so that the shell's echo of the command line does not match it.
   const line = `printf '${csi}32mgr%s${csi}0m ${csi}38;2;1;2;3mtr%s${csi}0m ${csi}1mbo%s${csi}0m\\n' een ue ld`;
@@ -132,7 +132,7 @@ test('a terminal has all its colours, without a style that the policy of the pag
   await open('console');
 });
 
-test('a power action asks first and says what happens', async () => {
+test('a power action asks for confirmation and explains its effect', async () => {
   await page.getByRole('button', { name: 'More power actions' }).click();
   const menu = await page.getByRole('menuitem').allInnerTexts();
   expect(menu.map((text) => text.split('\n')[0])).toEqual(['Reboot', 'Pause', 'Resume', 'Stop']);
@@ -148,7 +148,7 @@ test('a power action asks first and says what happens', async () => {
   problems.splice(0, problems.length, ...problems.filter((text) => !/CT 200 not running/.test(text)));
 });
 
-test('memory changes while it runs', async () => {
+test('changes the memory of a running container', async () => {
   await open('resources');
   await edit('Memory');
   await dialog().getByRole('spinbutton', { name: 'Memory' }).fill('96');
@@ -159,7 +159,7 @@ test('memory changes while it runs', async () => {
   expect(await page.locator('.ry-row-pending').count()).toBe(0);
 });
 
-test('a mount point is added while it runs, and detached', async () => {
+test('adds, detaches and reattaches a mount point while the container is running', async () => {
   // Only root@pam may pass through host devices, so Add opens the mount point dialog directly instead of a
   // menu.
   await page.getByRole('button', { name: 'Add', exact: true }).click();
@@ -180,7 +180,7 @@ test('a mount point is added while it runs, and detached', async () => {
   await row('Mount point (mp0)').getByText('/srv/again').waitFor();
 });
 
-test('a network device is edited while it runs', async () => {
+test('edits and adds network devices while the container is running', async () => {
   await open('network');
   await edit('Network device (net0)');
   await dialog().getByRole('textbox', { name: 'Address/prefix' }).fill('192.0.2.20/24');
@@ -197,7 +197,7 @@ test('a network device is edited while it runs', async () => {
   expect(await lab.inside(vmid, 'ip -o link')).toContain('eth1');
 });
 
-test('what the running container does not take stands there with the reason, and can be taken back', async () => {
+test('shows a failed hotplug as a pending change with its reason and allows reverting it', async () => {
   await edit('Network device (net1)');
   await dialog().getByRole('button', { name: 'Advanced' }).click();
   await dialog().getByRole('spinbutton', { name: 'VLAN tag' }).fill('5');
@@ -219,7 +219,7 @@ test('what the running container does not take stands there with the reason, and
   expect(problems.splice(0).filter((text) => !/400 \(/.test(text))).toEqual([]);
 });
 
-test('names and options have forms; what can never change has none', async () => {
+test('edits DNS settings and options, and offers no editor for immutable options', async () => {
   await open('dns');
   await edit('DNS servers');
   await dialog().getByRole('textbox').fill('192.0.2.53');
@@ -243,14 +243,14 @@ test('names and options have forms; what can never change has none', async () =>
   expect(await row('Unprivileged container').getByRole('button').count()).toBe(0);
 });
 
-test('where the storage takes no snapshots there is no offer, and why stands there', async () => {
+test('explains why snapshots are unavailable on a storage that does not support them', async () => {
   await open('snapshots');
   await page.getByText('Snapshots are not supported').waitFor();
   await page.getByText(/rootfs.*'local'/).waitFor();
   expect(await page.getByRole('button', { name: 'Take snapshot' }).count()).toBe(0);
 });
 
-test('a snapshot is taken and gone back to', async () => {
+test('takes a snapshot and rolls back to it', async () => {
   await open('snapshots', copied);
   await page.getByRole('button', { name: 'Take snapshot' }).click();
   await dialog().getByRole('textbox', { name: 'Name' }).fill('before');
@@ -268,7 +268,7 @@ test('a snapshot is taken and gone back to', async () => {
   expect(await lab.inside(copied, 'echo back')).toBe('back');
 });
 
-test('it moves to another storage, is cloned and the clone becomes a template', async () => {
+test('moves the root disk, clones the container and converts the clone to a template', async () => {
   await open('resources');
   await page.getByRole('button', { name: 'Actions for Root disk' }).click();
   await page.getByRole('menuitem', { name: /The guest is running/ }).waitFor();
@@ -293,7 +293,7 @@ test('it moves to another storage, is cloned and the clone becomes a template', 
   expect(await lab.config(300)).toMatchObject({ hostname: 'copy', template: 1 });
 });
 
-test('a document that somebody has edited into nonsense is repaired on its page', async () => {
+test("repairs a malformed config from the container's page", async () => {
   await editStored(lab.node, `nodes/webct1/lxc/${copied}.conf`, (text) => `what is this\n${text}`);
   await open('summary', copied);
   await page.getByRole('button', { name: 'Repair configuration' }).click();
@@ -307,7 +307,7 @@ test('a document that somebody has edited into nonsense is repaired on its page'
   expect(problems.splice(0).filter((text) => !expected.test(text))).toEqual([]);
 });
 
-test('the definition of a storage is changed and removed; what is in it stays', async () => {
+test('edits and removes a storage definition without deleting its data', async () => {
   const path = join(pool?.path ?? '', 'extra');
   await lab.node.addStorage({ storage: 'extra', type: 'dir', path, content: 'rootdir,iso' });
   await page.goto(`${lab.node.url}/datacenter/storage`);
@@ -335,7 +335,7 @@ test('the definition of a storage is changed and removed; what is in it stays', 
   expect(await readdir(path)).toContain('images');
 });
 
-test('it is removed with its volumes, named one by one', async () => {
+test('lists the volumes in the confirmation dialog and removes the container', async () => {
   await open('summary');
   await page.getByRole('button', { name: 'More actions' }).click();
   await page.getByRole('menuitem', { name: 'Remove' }).click();

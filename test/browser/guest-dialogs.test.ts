@@ -112,7 +112,7 @@ async function choose(menu: string, item: string): Promise<void> {
   throw new Error(`the menu '${menu}' does not offer '${item}'`);
 }
 
-test('a dialog is for the keyboard too: the first field has the focus, and Escape gives it back', async () => {
+test('a dialog focuses its first field and restores the focus on Escape', async () => {
   await open('hardware');
   const edit = page.getByRole('button', { name: 'Edit: Memory' });
   await edit.focus();
@@ -126,7 +126,7 @@ test('a dialog is for the keyboard too: the first field has the focus, and Escap
     .toBe('Edit: Memory');
 });
 
-test('a change that waits for the next start stands beside the present value and can be taken back', async () => {
+test('shows a pending change next to the current value and reverts it', async () => {
   await page.getByRole('button', { name: 'Edit: Memory' }).click();
   await dialog().getByRole('spinbutton', { name: 'Memory', exact: true }).fill('384');
   await press('Save');
@@ -138,7 +138,7 @@ test('a change that waits for the next start stands beside the present value and
   expect((await config()).memory).toBe('256');
 });
 
-test('a medium is ejected and swapped while the guest runs', async () => {
+test('ejects and changes a CD-ROM medium while the guest is running', async () => {
   await choose('Actions for CD/DVD drive (ide2)', 'Eject');
   await configured('ide2', /^none/);
   await page.getByRole('row').filter({ hasText: 'ide2' }).getByText('No medium').waitFor();
@@ -151,7 +151,7 @@ test('a medium is ejected and swapped while the guest runs', async () => {
   expect(pending.find((one) => one.key === 'ide2')?.pending).toBeUndefined();
 });
 
-test('a disk is added, limited, grown, moved, detached, given to another VM', async () => {
+test('adds a rate-limited disk, then resizes, moves, detaches and reassigns it', async () => {
   await open('hardware');
   await choose('Add', 'Hard disk');
   // QEMU 7.2 can deadlock when it completes a mirror job on a disk with an I/O thread.
@@ -186,7 +186,7 @@ test('a disk is added, limited, grown, moved, detached, given to another VM', as
   await configured('unused0', undefined);
 });
 
-test('the volume of an unused disk is removed only after a question', async () => {
+test('deletes the volume of an unused disk only after confirmation', async () => {
   await open('hardware', 200);
   for (const [menu, button] of [
     ['Actions for Hard disk (scsi0)', 'Detach'],
@@ -202,7 +202,7 @@ test('the volume of an unused disk is removed only after a question', async () =
   expect(left.filter((one) => one.vmid === 200)).toEqual([]);
 });
 
-test('devices whose form is their schema', async () => {
+test('adds and edits devices whose forms are generated from their schema', async () => {
   for (const [device, key, pattern] of [
     ['Watchdog', 'watchdog', /i6300esb.*action=reset/],
     ['Audio device', 'audio0', /device=ich9-intel-hda/],
@@ -222,7 +222,7 @@ test('devices whose form is their schema', async () => {
   await configured('watchdog', /action=pause/, 200);
 });
 
-test('a directory gets a name of the cluster, and a guest names it', async () => {
+test('creates a directory mapping, uses it in a VM and removes it', async () => {
   await page.goto(`${node.url}/datacenter/mappings`);
   await page.getByRole('button', { name: 'Add mapping' }).click();
   await dialog().getByRole('combobox', { name: 'Type' }).selectOption({ label: 'Shared directory' });
@@ -251,7 +251,7 @@ test('a directory gets a name of the cluster, and a guest names it', async () =>
   await page.getByText('No mappings').waitFor();
 });
 
-test('a snapshot without memory is taken, cloned from and deleted', async () => {
+test('takes, clones and deletes a snapshot without memory', async () => {
   await open('snapshots');
   await page.getByRole('button', { name: 'Take snapshot' }).click();
   await dialog().getByRole('textbox', { name: 'Name' }).fill('first');
@@ -271,7 +271,7 @@ test('a snapshot without memory is taken, cloned from and deleted', async () => 
   await page.getByRole('heading', { name: 'No snapshots' }).waitFor();
 });
 
-test('cloud-init: a drive, and a file written in the browser', async () => {
+test('adds a cloud-init drive and a snippet written in the browser', async () => {
   await open('cloudinit', 200);
   await page.getByRole('button', { name: 'Add cloud-init drive' }).click();
   await press('Add');
@@ -289,13 +289,13 @@ test('cloud-init: a drive, and a file written in the browser', async () => {
   });
 });
 
-test('the agent tab says what to do when no agent answers', async () => {
+test('the agent tab shows installation help when the agent does not respond', async () => {
   await open('agent');
   await page.getByRole('heading', { name: 'The guest agent is not responding' }).waitFor();
   await page.getByText('apt install qemu-guest-agent').waitFor();
 });
 
-test('a page opens one console, not a second one that waits for nobody', async () => {
+test('the console page starts exactly one VNC proxy task', async () => {
   await open('console');
   await connectedScreen(page);
   const tasks = await admin.get<{ type: string }[]>(`${node.path}/tasks`, { source: 'active' });

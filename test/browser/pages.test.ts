@@ -240,7 +240,7 @@ describe.concurrent.each([0, 1] as const)('window %i', (window) => {
   const as = everything ? allWays : fewWays[window];
 
   test(
-    'sees no fault on its pages',
+    'finds no problems on its share of the pages',
     async () => {
       const { page, context, problems } = await openPage(browser, { ...as[0], session });
       const faults: Record<string, readonly string[]> = {};
@@ -263,7 +263,7 @@ describe.concurrent.each([0, 1] as const)('window %i', (window) => {
   );
 
   test(
-    'sees none on the login, nor at its second step',
+    'finds no problems on the login page or its second step',
     async () => {
       const { page, context, problems } = await openPage(browser, as[0]);
       await page.goto(`${node.url}/login`);

@@ -65,7 +65,7 @@ async function leave(tab = page): Promise<void> {
 let key: TOTP;
 let recovery: string[];
 
-test('a security key is added, and logs in after the password', async () => {
+test('registers a security key and logs in with it after the password', async () => {
   await typePassword();
   await isIn();
   await page.goto(`${home}/account/factors`);
@@ -81,7 +81,7 @@ test('a security key is added, and logs in after the password', async () => {
   await isIn();
 });
 
-test('an authenticator app is added by its key and a code; recovery keys are shown once', async () => {
+test('adds an authenticator app with its secret and a code, and shows new recovery keys once', async () => {
   await page.goto(`${home}/account/factors`);
   await page.getByRole('button', { name: 'Add authenticator app' }).click();
   await dialog().getByRole('img', { name: 'QR code' }).waitFor();
@@ -107,7 +107,7 @@ test('an authenticator app is added by its key and a code; recovery keys are sho
   await leave();
 });
 
-test('the login takes a code of the app, and refuses a wrong one', async () => {
+test('logs in with a TOTP code or a recovery key and rejects a wrong code', async () => {
   await typePassword();
   await page.getByRole('button', { name: 'Authenticator app' }).click();
   await page.locator('#second-factor').fill('000000');
@@ -126,7 +126,7 @@ test('the login takes a code of the app, and refuses a wrong one', async () => {
   await isIn();
 });
 
-test('sessions are shown and ended; logging out ends them on the server', async () => {
+test('lists sessions and ends the session on the server at logout', async () => {
   await page.goto(`${home}/account/sessions`);
   await page.getByText('Current session').waitFor();
   await screenshot(page, 'account/sessions');
@@ -138,7 +138,7 @@ test('sessions are shown and ended; logging out ends them on the server', async 
   expect(ui.problems.filter((problem) => !/status of 40[13]/.test(problem))).toEqual([]);
 });
 
-test('the ticket is in a cookie that no script can read; all tabs share it, a renewal and a logout included', async () => {
+test('keeps the ticket in an HttpOnly cookie and shares login, renewal and logout across tabs', async () => {
   const { page: first, context, problems } = await openPage(browser);
   await logInByForm(first, node);
   const cookie = async () => {
@@ -183,7 +183,7 @@ test('the ticket is in a cookie that no script can read; all tabs share it, a re
   await context.close();
 });
 
-test('a session that has ended elsewhere leads to the login, and the next login begins another', async () => {
+test('redirects to the login page when the session is revoked and allows a new login', async () => {
   const { page: theirs, context } = await openPage(browser);
   await logInByForm(theirs, node);
   const admin = await node.admin();

@@ -210,7 +210,7 @@ async function disturb({ name, inject, heal }: Failure): Promise<void> {
 }
 
 test(
-  `${count} failovers within ${promise} s, with one guest at a time and all of its records`,
+  `completes ${count} failovers within ${promise} s each, without duplicate guests or lost records`,
   async () => {
     const times: number[] = [];
     const problems: string[] = [];

@@ -71,7 +71,7 @@ async function round(fault: Fault, log: string[]): Promise<void> {
 }
 
 test(
-  `a cluster keeps its promises through ${seconds} s of faults (seed ${seed})`,
+  `the cluster stays consistent through ${seconds} s of faults (seed ${seed})`,
   async () => {
     const victims = cluster.nodes.map((node) => new Victim(node, folder));
     const log: string[] = [];
@@ -95,7 +95,7 @@ test(
   (seconds + 240) * 1000,
 );
 
-test('a backup that is restored on one node becomes the configuration of all', async () => {
+test('restoring a config backup on one node replaces the config on all nodes', async () => {
   const [first] = cluster.nodes;
   if (!first) throw new Error('no nodes');
   const victim = new Victim(first, folder);

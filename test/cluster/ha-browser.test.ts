@@ -49,7 +49,7 @@ afterAll(async () => {
   rmSync(shared, { recursive: true });
 });
 
-test('a replication job is added, runs, is changed and removed', async () => {
+test('adds, runs, edits and removes a replication job', async () => {
   const [first] = cluster.nodes as [LabNode];
   const { page } = await openPage(browser);
   await logInByForm(page, { url: first.url ?? '', adminPassword: async () => cluster.password ?? '' });
@@ -74,7 +74,7 @@ test('a replication job is added, runs, is changed and removed', async () => {
   await row.waitFor({ state: 'detached', timeout: 60_000 });
 });
 
-test('a VM is migrated, put under high availability, and returns after its node has failed', async () => {
+test('migrates a VM, puts it under HA, and shows its recovery after a node failure', async () => {
   const [first] = cluster.nodes as [LabNode];
   const { page } = await openPage(browser);
   await logInByForm(page, { url: first.url ?? '', adminPassword: async () => cluster.password ?? '' });

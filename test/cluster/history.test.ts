@@ -31,7 +31,7 @@ const check = (history: Partial<History>, last: string, names: string[] = []) =>
     { registers: { r: last }, names: new Set(names) },
   ).map(({ what }) => what);
 
-test('a history in which all promises were kept has no violations', () => {
+test('reports no violations for a consistent history', () => {
   const changes = [
     change(0, '', 'a'),
     change(2, 'a', 'b', { outcome: 'unknown' }),
@@ -44,7 +44,7 @@ test('a history in which all promises were kept has no violations', () => {
   expect(check({ changes, reads, creations }, 'd', ['x'])).toEqual([]);
 });
 
-test('an acknowledged change that is gone is found, with the one that took its place', () => {
+test('reports a lost acknowledged change together with the change that replaced it', () => {
   const changes = [change(0, '', 'a'), change(2, 'a', 'b'), change(4, 'a', 'c', { outcome: 'unknown' })];
   const found = violations(
     { changes, reads: [], creations: [] },
@@ -59,7 +59,7 @@ test('an acknowledged change that is gone is found, with the one that took its p
   );
 });
 
-test('a compare-and-set that succeeds twice, or takes effect after a refusal', () => {
+test('reports a compare-and-set that succeeds twice or takes effect despite being refused', () => {
   expect(check({ changes: [change(0, '', 'a'), change(2, '', 'b')] }, 'b')).toContain(
     "r: two compare-and-set calls on '' succeeded",
   );
@@ -68,7 +68,7 @@ test('a compare-and-set that succeeds twice, or takes effect after a refusal', (
   ]);
 });
 
-test('a node that shows less than before, or what never was', () => {
+test('reports stale reads on the same node and values that were never written', () => {
   const changes = [change(0, '', 'a'), change(2, 'a', 'b')];
   const old = 'r: an older value came after a newer one';
   expect(check({ changes, reads: [read(4, 'a')] }, 'b')).toEqual([old]);
@@ -80,7 +80,7 @@ test('a node that shows less than before, or what never was', () => {
   expect(check({ changes }, 'z')).toContain("r: nobody has written its value 'z'");
 });
 
-test('names: only one can have it, and keeps it', () => {
+test('reports a name that is created twice, is lost, or exists despite being refused', () => {
   const twice = [creation(0, 'x', 'done'), creation(0, 'x', 'done')];
   expect(check({ creations: twice }, '', ['x'])).toEqual(["'x' was created 2 times"]);
   expect(check({ creations: [creation(0, 'x', 'done')] }, '')).toEqual([

@@ -76,7 +76,7 @@ async function joinInformation(page: Page, button: string): Promise<string> {
 const changed = (info: string, change: object): string =>
   btoa(JSON.stringify({ ...(JSON.parse(atob(info.trim())) as object), ...change }));
 
-test('one node creates a cluster, the other joins with its join information', async () => {
+test('creates a cluster on one node and joins the other using the join information', async () => {
   const page = await openCluster(first, 'en-US');
   await page.getByRole('button', { name: 'Create cluster' }).click();
   await page.fill('#cluster-name', 'office');

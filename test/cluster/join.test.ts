@@ -40,7 +40,7 @@ const voters = async () =>
 const isMember = async (node: LabNode) =>
   (await get<{ type: string }[]>(node, '/cluster/status')).some(({ type }) => type === 'cluster');
 
-test.each(moments)('power lost %i ms after the join began', async (moment) => {
+test.each(moments)('recovers from a power loss %i ms into the join', async (moment) => {
   await vi.waitFor(async () => expect(await voters()).toEqual(['pve1', 'pve2', 'pve3']), soon);
   await other.cutPower();
   await first.cli(['pvecm', 'delnode', other.name]);

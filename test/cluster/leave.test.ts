@@ -61,7 +61,7 @@ async function longestWait(node: LabNode, work: Promise<unknown>): Promise<numbe
   return longest;
 }
 
-test.each([2, 1, 0, 2, 1, 0])('node %i leaves, the others work on, and it joins again', async (index) => {
+test.each([2, 1, 0, 2, 1, 0])('node %i leaves and rejoins while the others keep working', async (index) => {
   await vi.waitFor(async () => expect(await voters(nodes[0] as LabNode)).toHaveLength(3), soon);
   const leaver = nodes[index] as LabNode;
   const [one, other] = nodes.filter((node) => node !== leaver) as [LabNode, LabNode];

@@ -65,7 +65,7 @@ async function works(members: readonly LabNode[] = nodes): Promise<void> {
   }
 }
 
-test('certificates are renewed while the cluster works', async () => {
+test('keeps working after a node renews its certificates', async () => {
   const file = join(second.data, 'pki/cluster/node.pem');
   const before = readFileSync(file, 'utf8');
   await second.cli(['pvecm', 'updatecerts', '--force']);
@@ -73,7 +73,7 @@ test('certificates are renewed while the cluster works', async () => {
   await works();
 });
 
-test('a node with a new address tells the others', async () => {
+test("propagates a node's new address to the other nodes", async () => {
   const machine = machineOf(third);
   await machine.ip('address', 'del', '10.99.0.3/24', 'dev', 'vmbr0');
   await machine.ip('address', 'add', '10.99.0.33/24', 'dev', 'vmbr0');
@@ -89,7 +89,7 @@ test('a node with a new address tells the others', async () => {
   await works();
 });
 
-test('with a second network, either of them may fail', async () => {
+test('tolerates the failure of either network when there are two', async () => {
   await network.ip('link', 'add', 'switch1', 'type', 'bridge');
   await network.ip('link', 'set', 'switch1', 'up');
   for (const [index, node] of nodes.entries()) {
@@ -113,7 +113,7 @@ test('with a second network, either of them may fail', async () => {
   await voters();
 });
 
-test('a node that was off at a removal does not let the removed one in', async () => {
+test('rejects a removed node even on a member that was powered off during the removal', async () => {
   const copy = join(folder, 'stolen');
   cpSync(join(fourth.data, 'pki'), copy, { recursive: true });
   expect(await reads(copy, second)).toContain('let in');
@@ -176,7 +176,7 @@ async function reads(pki: string, node: LabNode, seconds = 0): Promise<string[]>
   return answers;
 }
 
-test('a node that was removed while it was off says so, and joins again with its guests', async () => {
+test('a node removed while powered off reports its removal and can rejoin with its guests', async () => {
   await third.cli(['qm', 'create', '300', '--memory', '32']);
   await third.cutPower();
   await first.cli(['pvecm', 'delnode', 'pve3']);
@@ -190,7 +190,7 @@ test('a node that was removed while it was off says so, and joins again with its
   await works([first, second, third]);
 });
 
-test('a machine that was installed anew takes its old name with --force', async () => {
+test('a reinstalled node can reuse its old name with --force', async () => {
   await third.cutPower();
   rmSync(third.data, { recursive: true });
   await third.start();
@@ -200,7 +200,7 @@ test('a machine that was installed anew takes its old name with --force', async 
   await works([first, second, third]);
 });
 
-test('a node that boots without the others starts what only it can run, the rest when they are back', async () => {
+test('a node booting without quorum starts local guests and defers those on shared storage', async () => {
   const shared = join(folder, 'shared');
   await first.cli([
     'pvesm',
@@ -230,7 +230,7 @@ test('a node that boots without the others starts what only it can run, the rest
   await vi.waitFor(async () => expect(await state(101)).toBe('running'), soon);
 });
 
-test('guests of a node that is powered off go on at another one, but for those on its own disks', async () => {
+test('recovers the guests of a powered-off node on another node, except those with local disks', async () => {
   await third.start();
   const recover = ['pvecm', 'recover-guests', 'pve1', '--start', '1', '--powered-off'];
   await expect(second.cli([...recover, '1'])).rejects.toThrow('responds, so it is not powered off');

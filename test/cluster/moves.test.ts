@@ -75,7 +75,7 @@ afterAll(async () => {
   rmSync(shared, { recursive: true });
 });
 
-test('all guests of a node move to another one, and some of the cluster to a third', async () => {
+test('migrates all guests of a node, then selected guests by bulk action and rebalancing', async () => {
   await node('pve1').cli(['pvenode', 'migrateall', 'pve2', '--max-workers', '2']);
   await untilOn({ 1400: 'pve2', 1401: 'pve2', 1402: 'pve2', 1410: 'pve2' });
   const bulk = ['pvesh', 'create', '/cluster/bulk-action/guest/migrate', '--target', 'pve1', '--online', '1'];
@@ -84,7 +84,7 @@ test('all guests of a node move to another one, and some of the cluster to a thi
   await untilOn({ 1400: 'pve1', 1401: 'pve1', 1402: 'pve2', 1410: 'pve1' });
 });
 
-test('a backup is copied to a storage that only another node has; its guest moves afterwards', async () => {
+test("copies a backup to another node's storage and blocks migration until it finishes", async () => {
   for (const [name, owner] of [
     ['backups', 'pve1'],
     ['away', 'pve2'],
@@ -108,7 +108,7 @@ test('a backup is copied to a storage that only another node has; its guest move
   await node('pve2').cli(['qm', 'migrate', '1400', 'pve1', '--online', '1']);
 });
 
-test('HA moves its guests on request and away from maintenance, and brings them back', async () => {
+test('HA migrates guests on request, evacuates a node for maintenance and moves them back', async () => {
   for (const sid of ['vm:1400', 'vm:1401']) await node('pve1').cli(['ha-manager', 'add', sid]);
   await untilOn({ 1400: 'pve1', 1401: 'pve1' });
   await waitFor(
@@ -146,7 +146,7 @@ interface Check {
   readonly 'dependent-ha-resources'?: readonly string[];
 }
 
-test('the check of a migration names guests that rules keep apart, or together', async () => {
+test('the migration precondition lists the guests affected by resource affinity rules', async () => {
   const rule = ['ha-manager', 'rules', 'add', 'resource-affinity', 'pair', '--resources', 'vm:1400,vm:1401'];
   await node('pve1').cli([...rule, '--affinity', 'negative']);
   const check = () => get<Check>('pve1', '/nodes/pve1/qemu/1400/migrate');
@@ -169,7 +169,7 @@ function tpmCertificate(state: Buffer): Buffer {
   return state.subarray(manufacturer - 60, manufacturer + 200);
 }
 
-test('TPM, cloud-init, firewall and connections of a VM move with it, by the network for migrations', async () => {
+test("migrates a VM's TPM, cloud-init drive, firewall and connections over the migration network", async () => {
   const [source, target] = [new Machine('pve1', folder), new Machine('pve2', folder)];
   const nft = (command: string) => target.run('nft', [command]);
   await source.ip('address', 'add', '10.98.0.1/24', 'dev', 'vmbr0');
@@ -226,7 +226,7 @@ async function mountPool(name: string): Promise<string> {
   return pool;
 }
 
-test('a VM and a container on local disks go on from their replicas when their node fails', async () => {
+test('recovers a VM and a container from their replicas when their node fails', async () => {
   await mountPool('pve2');
   const pool = ['--path', await mountPool('pve1'), '--nodes', 'pve1,pve2', '--content', 'rootdir'];
   await node('pve1').cli(['pvesm', 'add', 'btrfs', 'pool', ...pool]);

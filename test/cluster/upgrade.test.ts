@@ -47,7 +47,7 @@ async function works(): Promise<void> {
   }
 }
 
-describe.skipIf(missing !== undefined)(`with nodes of ${firstClusterCommit.slice(0, 7)}`, () => {
+describe.skipIf(missing !== undefined)(`cluster of nodes at commit ${firstClusterCommit.slice(0, 7)}`, () => {
   beforeAll(async () => {
     const old = await oldRelease(testCacheDir(), firstClusterCommit);
     for (const node of nodes) {
@@ -60,7 +60,7 @@ describe.skipIf(missing !== undefined)(`with nodes of ${firstClusterCommit.slice
     await works();
   });
 
-  test('a new node of this release is told to wait, and nothing has changed', async () => {
+  test('refuses to add a node of the current release and leaves that node unchanged', async () => {
     await newcomer.up();
     await expect(joinCluster(newcomer, first)).rejects.toThrow('Upgrade its nodes first');
     expect(await newcomer.get('/cluster/config/standing')).toMatchObject({ state: 'alone' });
@@ -68,14 +68,14 @@ describe.skipIf(missing !== undefined)(`with nodes of ${firstClusterCommit.slice
     await newcomer.stop();
   });
 
-  test.each([third, first, second])('$name is upgraded, and all work together', async (node) => {
+  test.each([third, first, second])('keeps working after $name is upgraded', async (node) => {
     await node.kill('daemon');
     node.checkout = projectRoot;
     await node.up();
     await works();
   });
 
-  test('what only the new release can do is known once all have it', async () => {
+  test('lists the current features for every member once all nodes are upgraded', async () => {
     const store = openConfigStore(join(first.data, 'config.db'));
     const features = () => Object.values(readMembers(store)?.nodes ?? {}).map((member) => member.features);
     await vi.waitFor(() => expect(features()).toEqual(nodes.map(() => ownFeatures)), soon);

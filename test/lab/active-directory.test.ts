@@ -62,7 +62,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
   };
   const sync = (realm: string) => admin.run('POST', `/access/domains/${realm}/sync`, { scope: 'both' });
 
-  it('is added after a test of the connection; without TLS it says what it wants', async () => {
+  it('adds the realm after a connection check and explains TLS and bind errors', async () => {
     const tried = (values: object) =>
       admin.answer('POST', '/access/domains', {
         ...settings(),
@@ -77,7 +77,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
     await admin.call('PUT', '/access/domains/corp', { mode: 'ldaps', 'check-connection': true });
   });
 
-  it('gives users and groups, by the root that it tells itself', async () => {
+  it('syncs users and groups using the base DN that the directory reports', async () => {
     const preview = await admin.call<{ users: number; groups: number }>(
       'POST',
       '/access/domains/corp/preview',
@@ -100,7 +100,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
     expect(await admin.get('/access/groups/staff-corp')).toMatchObject({ members: ['ann@corp', 'bob@corp'] });
   });
 
-  it('lets in by the name of the account, and nobody who is switched off there', async () => {
+  it('logs in by account name and rejects accounts that are disabled in the directory', async () => {
     await logInAs('ann@corp', passwordOf('ann'));
     // The account name works even if the userPrincipalName is different.
     await logInAs('bob@corp', passwordOf('bob'));
@@ -110,7 +110,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
     expect(await node.daemonLog()).toMatch(/carl@corp.*disabled|disabled.*carl@corp/);
   });
 
-  it('lets in by userPrincipalName where the realm names users so', async () => {
+  it('logs in by userPrincipalName when the realm uses it as user_attr', async () => {
     await admin.call('POST', '/access/domains', {
       ...settings(),
       realm: 'upn',
@@ -122,7 +122,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
     await expect(logInAs(`bob@${domain}@upn`, passwordOf('bob'))).rejects.toThrow();
   });
 
-  it('takes out who has gone', async () => {
+  it('removes users that were deleted from the directory', async () => {
     await directory.tool('user', 'delete', 'ann');
     await admin.run('POST', '/access/domains/corp/sync', { scope: 'both', 'remove-vanished': 'entry;acl' });
     expect(await admin.get('/access/groups/staff-corp')).toMatchObject({ members: ['bob@corp'] });

@@ -135,7 +135,7 @@ async function inventory(): Promise<Inventory> {
 const changed = (results: ReadonlyMap<string, TaskResult>): string[] =>
   [...results].filter(([, one]) => one.changed).map(([task]) => task);
 
-test('guests as a playbook wants them: the second run changes nothing', async () => {
+test('a playbook creates the VMs, and a second run changes nothing', async () => {
   const first = await play('present');
   expect(changed(first)).toEqual([...first.keys()]);
   const config = await admin.get<Record<string, unknown>>(`${node.path}/qemu/200/config`);
@@ -153,7 +153,7 @@ test('guests as a playbook wants them: the second run changes nothing', async ()
   expect(await admin.get(`${node.path}/qemu/200/status/current`)).toMatchObject({ status: 'running' });
 });
 
-test('the inventory has the guests as hosts, in groups, with their settings as facts, and the same again', async () => {
+test('the inventory consistently lists guests as grouped hosts with their settings as facts', async () => {
   await admin.call('POST', '/pools', { poolid: 'shop' });
   await admin.call('PUT', '/pools', { poolid: 'shop', vms: '200' });
   const seen = await inventory();
@@ -175,7 +175,7 @@ test('the inventory has the guests as hosts, in groups, with their settings as f
   expect(await inventory()).toEqual(seen);
 });
 
-test('changes, power, rollback and questions, with an API token', async () => {
+test('config changes, power actions, rollback and queries work with an API token', async () => {
   // The module allows 30 s for a shutdown, so wait until the guest has booted and handles the power button.
   await inGuest(node.guestSocket(200, 'serial0'), 'true');
   const seen = await play('change');
@@ -191,14 +191,14 @@ test('changes, power, rollback and questions, with an API token', async () => {
   expect(seen.get('tasks')?.proxmox_tasks).toContainEqual(expect.objectContaining({ type: 'qmcreate' }));
 });
 
-test('all of it away again: the second run changes nothing', async () => {
+test('a playbook removes the VMs, and a second run changes nothing', async () => {
   const first = await play('absent', { gone: false });
   expect(changed(first)).toEqual([...first.keys()]);
   expect(await admin.get('/cluster/resources', { type: 'vm' })).toEqual([]);
   expect(changed(await play('absent', { gone: true }))).toEqual([]);
 });
 
-test('containers too: created, started, restarted, stopped, removed; what is so already stays', async () => {
+test('playbooks create, start, restart, stop and remove containers idempotently', async () => {
   const first = await play('containers-present');
   expect(changed(first)).toEqual([...first.keys()]);
   expect(await admin.get(`${node.path}/lxc/300/config`)).toMatchObject({

@@ -77,7 +77,7 @@ const ended = (type: string) =>
     { timeout: 120, every: 500, what: `the end of a task '${type}'` },
   );
 
-test('a guest is backed up, and a file comes out of the backup', async () => {
+test('backs up a guest and downloads a file from the backup', async () => {
   await page.goto(`${node.url}/qemu/${vmid}/backups`);
   await page.getByRole('button', { name: 'Back up now' }).click();
   await page.getByRole('dialog').getByLabel('Storage').selectOption('store');
@@ -99,7 +99,7 @@ test('a guest is backed up, and a file comes out of the backup', async () => {
   await page.keyboard.press('Escape');
 });
 
-test('a disk of an archive is unpacked to show its files', async () => {
+test('unpacks a disk from an archive to browse its files', async () => {
   await admin.run('POST', `${node.path}/vzdump`, { vmid, storage: 'local' });
   const [archive] = await admin.get<{ volid: string }[]>(`${node.path}/storage/local/content?content=backup`);
   await page.reload();
@@ -116,7 +116,7 @@ test('a disk of an archive is unpacked to show its files', async () => {
   await page.reload();
 });
 
-test('it is restored over the guest once that is confirmed, and the old disk stays for some days', async () => {
+test('restores over the guest after confirmation and keeps the old disk as unused', async () => {
   await admin.call('PUT', `${node.path}/qemu/${vmid}/config`, { memory: 256 });
   await choose('Restore');
   const dialog = page.getByRole('dialog');
@@ -133,7 +133,7 @@ test('it is restored over the guest once that is confirmed, and the old disk sta
   expect(await ended('vzverify')).toBe('OK');
 });
 
-test('a job tests the newest backups, and the page says what is missing', async () => {
+test('a test-only job checks the newest backups, and the page shows guests that were never boot-tested', async () => {
   await page.goto(`${node.url}/datacenter/backups`);
   await page.getByRole('button', { name: 'Add backup job' }).click();
   const dialog = page.getByRole('dialog');
@@ -159,7 +159,7 @@ test('a job tests the newest backups, and the page says what is missing', async 
   expect(problems.filter((text) => !/has to be unpacked/.test(text))).toEqual([]);
 });
 
-test('the same pages in Japanese', async () => {
+test('shows the backup pages in Japanese', async () => {
   const session = await page.context().storageState();
   const { page: japanese } = await openPage(browser, { locale: 'ja-JP', session });
   await japanese.goto(`${node.url}/qemu/${vmid}/backups`);

@@ -120,19 +120,19 @@ function expectComplete(records: readonly string[], before: number): void {
   }
 }
 
-test('an archive has all records up to its beginning, and a clean file system', async () => {
+test('an archive has a clean file system and all records written before the backup started', async () => {
   const { volid, before } = await backUp('local');
   expectComplete(await recordsIn(volid), before);
 }, 900_000);
 
-test('so has a deduplicated backup, and the next one that only stores what has changed', async () => {
+test('full and incremental deduplicated backups have a clean file system and all earlier records', async () => {
   for (let round = 0; round < 2; round++) {
     const { volid, before } = await backUp('store');
     expectComplete(await recordsIn(volid), before);
   }
 }, 900_000);
 
-test('its agent answers in a boot test', async () => {
+test('the guest agent responds in a boot test of the backup', async () => {
   const { volid } = await backUp('store');
   await admin.run('POST', `${node.path}/vzdump/boot-test`, { volume: volid, timeout: 600 }, 700);
 }, 900_000);

@@ -63,7 +63,7 @@ async function nodeNames(): Promise<string[]> {
 }
 
 test.each(['store', 'local'])(
-  'a backup to %s',
+  'a backup to %s fails and the guest keeps running when the fleecing storage hangs',
   async (storage) => {
     const console = node.guestSocket(vmid, 'serial0');
     const options = { fleecing: 'storage=scratch', bwlimit: 2000 };

@@ -109,7 +109,7 @@ async function addresses(vmid: number): Promise<Record<string, string[]>> {
 describe('nocloud', () => {
   beforeAll(() => boot(500), 1_600_000);
 
-  test('user, password and keys', async () => {
+  test('applies the user, password and SSH keys', async () => {
     const user = await admin.get<string>(qemu(500, '/cloudinit/dump'), { type: 'user' });
     const hash = /^password: (\$5\$\S+)$/m.exec(user)?.[1];
     expect(await inGuest(500, "grep '^gast:' /etc/shadow | cut -d: -f2")).toBe(`${hash}\n`);
@@ -117,7 +117,7 @@ describe('nocloud', () => {
     expect(JSON.stringify(await admin.get(qemu(500, '/config')))).not.toContain(hash);
   });
 
-  test('host name, addresses, routes and name service', async () => {
+  test('applies the host name, addresses, routes and DNS settings', async () => {
     expect(await inGuest(500, 'hostname; hostname -f')).toBe('web\nweb.lab.example\n');
     const found = await addresses(500);
     expect(found.eth0).toEqual(expect.arrayContaining([`${network}.9/24`, 'fd00:77::9/64']));
@@ -131,13 +131,13 @@ describe('nocloud', () => {
   });
 });
 
-describe('the guest agent of that guest', () => {
+describe('guest agent', () => {
   agentTests(() => guest(500));
   agentChangeTests(() => guest(500));
   agentPowerTests(() => guest(500));
 });
 
-describe('a clone', () => {
+describe('clone', () => {
   beforeAll(async () => {
     await admin.run('POST', qemu(500, '/clone'), { newid: 501, name: 'copy', full: 1 }, 300);
     await admin.call('PUT', qemu(501, '/config'), {
@@ -148,7 +148,7 @@ describe('a clone', () => {
     await boot(501);
   }, 1_600_000);
 
-  test('is another machine: name, address, MAC, instance; read from a config drive', async () => {
+  test('gets its own host name, address, MAC and instance ID from a config drive', async () => {
     expect(await inGuest(501, 'cat /run/cloud-init/cloud-id')).toMatch(/configdrive|openstack|config-disk/);
     expect(await inGuest(501, 'hostname -f')).toBe('copy.lab.example\n');
     const found = await addresses(501);
@@ -162,7 +162,7 @@ describe('a clone', () => {
   });
 });
 
-describe('values that change', () => {
+describe('changed cloud-init settings', () => {
   beforeAll(async () => {
     await admin.call('PUT', `${node.path}/storage/local/snippets/user.yaml`, {
       content:
@@ -176,7 +176,7 @@ describe('values that change', () => {
     await boot(500);
   }, 1_600_000);
 
-  test('make another instance, and own user data is taken', async () => {
+  test('starts a new instance and applies custom user data', async () => {
     expect(await inGuest(500, 'hostname')).toBe('eigen\n');
     expect(await inGuest(500, 'cat /etc/gruss')).toBe('旅館');
     const found = await addresses(500);

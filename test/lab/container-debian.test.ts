@@ -29,7 +29,7 @@ afterAll(async () => {
   await proxy?.close();
 });
 
-test('a template is built of the packages of a mirror', async () => {
+test('builds a template from the packages of a mirror', async () => {
   const mirror = (await debianMirror()) ?? 'http://deb.debian.org/debian';
   const words = ['template', 'build', 'debian', '--suite', hostDebian.suite, '--mirror', mirror];
   const { stdout } = await lab.node.cliWith({ timeout: 900_000 }, ...words, '--filename', 'debian.tar.zst');
@@ -39,7 +39,7 @@ test('a template is built of the packages of a mirror', async () => {
   );
 }, 1_000_000);
 
-test('a container of it boots to the end', async () => {
+test('a container created from the template boots without failed units', async () => {
   await lab.create(100, {
     ostemplate: 'local:vztmpl/debian.tar.zst',
     rootfs: 'local:2',
@@ -63,7 +63,7 @@ test('a container of it boots to the end', async () => {
   expect(await inside('systemctl --failed --plain --no-legend')).toBe('');
 });
 
-test('it has its names, its time zone, its keys and an address that the API shows', async () => {
+test('the container has its host name, time zone, SSH keys and a DHCP address reported by the API', async () => {
   expect(await inside('hostname; hostname -f; readlink /etc/localtime; cat /etc/timezone')).toBe(
     'web\nweb.lab.example\n/usr/share/zoneinfo/Asia/Tokyo\nAsia/Tokyo',
   );
@@ -79,14 +79,14 @@ test('it has its names, its time zone, its keys and an address that the API show
   expect(await lab.node.namespace.pings(address.replace(/\/.*/, ''))).toBe(true);
 });
 
-test('apt installs a package in it', async () => {
+test('apt installs a package in the container', async () => {
   const gateway = await inside("ip route | sed -n 's/^default via \\([^ ]*\\).*/\\1/p'");
   const apt = `apt-get -o Acquire::http::Proxy=http://${gateway}:${proxyPort} -y`;
   await inside(`${apt} update && ${apt} install --no-install-recommends hello`);
   expect(await inside('hello')).toBe('Hello, world!');
 });
 
-test('a login waits on the terminals that it has, and takes the password', async () => {
+test('runs a getty on each configured terminal and accepts the root password', async () => {
   const units = 'systemctl is-active container-getty@1 container-getty@2 container-getty@3 console-getty';
   expect((await inside(`${units} || true`)).split('\n')).toEqual(['active', 'active', 'inactive', 'active']);
   const terminal = await openTerminal(lab.admin, lab.path(100));
@@ -101,7 +101,7 @@ test('a login waits on the terminals that it has, and takes the password', async
   terminal.close();
 });
 
-test('it shuts down by itself when told to, and leaves nothing', async () => {
+test('the container shuts down cleanly on request and leaves nothing behind', async () => {
   await lab.power(100, 'shutdown', { timeout: 120 });
   expect((await lab.status(100)).status).toBe('stopped');
   expect(await lab.leftovers(100)).toEqual([]);

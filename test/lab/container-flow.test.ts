@@ -168,7 +168,7 @@ async function live(hand: ContainerHand, vmid: number, made: Wish): Promise<void
   }
 }
 
-test('in the browser, on images', async () => {
+test('runs the container lifecycle in the browser on raw images', async () => {
   const { page, problems } = await openPage(browser);
   page.setDefaultTimeout(60_000);
   await logInByForm(page, lab.node);
@@ -176,14 +176,14 @@ test('in the browser, on images', async () => {
   expect(problems).toEqual([]);
 }, 600_000);
 
-test('by pct, on btrfs', async () => {
+test('runs the container lifecycle with pct on btrfs', async () => {
   await live(pctHand(lab, template), 110, wish('pool', 'pct'));
 }, 600_000);
 
-test('by REST, on images', async () => {
+test('runs the container lifecycle through the REST API on raw images', async () => {
   await live(restHand(lab, template), 120, wish('local', 'rest'));
 }, 600_000);
 
-test('by proxmoxer, on btrfs', async () => {
+test('runs the container lifecycle with proxmoxer on btrfs', async () => {
   await live(proxmoxerHand(lab, template), 130, wish('pool', 'python'));
 }, 600_000);

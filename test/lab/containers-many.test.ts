@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.close(), 600_000);
 
-test('all 30 run, the node answers meanwhile, and nothing of them is left', async () => {
+test('starts 30 containers while the API stays responsive, and leaves nothing behind after stopping them', async () => {
   let longest = 0;
   let done = false;
   const begun = performance.now();

@@ -26,7 +26,7 @@ afterAll(async () => {
   await node?.stop();
 });
 
-test('a Debian disk started in the Web UI shows its login on the serial console and is in the network', async () => {
+test('a Debian VM started in the Web UI allows a serial console login and is reachable on the network', async () => {
   const image = await buildDebianImage(testCacheDir());
   const admin = await node.admin();
   const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {

@@ -21,7 +21,7 @@ afterAll(async () => {
 
 const output = async (...args: string[]): Promise<string> => (await node.cli(...args)).stdout;
 
-test('a Debian disk image boots, takes its address from the NAT bridge, answers the host and the guest agent', async () => {
+test('a Debian image boots, gets an address from the NAT bridge, is reachable and runs the guest agent', async () => {
   const image = await buildDebianImage(testCacheDir());
   await node.cli('pvesm', 'upload', 'local', image.path, '--content', 'import', '--filename', 'debian.qcow2');
   await node.cli(

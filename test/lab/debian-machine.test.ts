@@ -25,7 +25,7 @@ afterAll(async () => {
   await machine?.remove();
 });
 
-test('the node starts by systemd and is there from outside', async () => {
+test('the node starts as a systemd service and is reachable from outside', async () => {
   expect(
     await machine.run(
       'systemctl is-system-running --wait || true; systemctl --failed --plain --no-legend',
@@ -52,7 +52,7 @@ test('the node starts by systemd and is there from outside', async () => {
   ]);
 }, 2_000_000);
 
-test('a container lives in control groups v2 and under AppArmor', async () => {
+test('a container runs with cgroup v2 limits and an AppArmor profile', async () => {
   const folder = await mkdtemp('/tmp/ryokan-template-');
   try {
     await writeBusyboxTemplate(join(folder, 'busybox.tar.gz'));
@@ -89,7 +89,7 @@ async function groupFiles(...names: string[]): Promise<string[]> {
   return (await machine.run(`cd ${group} && cat ${names.join(' ')}`)).split('\n');
 }
 
-test('its limits change while it runs, and it is held and let go', async () => {
+test('a running container can have its limits changed and be frozen and thawed', async () => {
   await admin.call('PUT', `${path}/lxc/200/config`, { memory: 128, cpulimit: 1 });
   expect(await groupFiles('memory.max', 'cpu.max')).toEqual([String(128 * 1024 ** 2), '100000 100000']);
   await admin.run('POST', `${path}/lxc/200/status/suspend`, {}, 120);
@@ -98,7 +98,7 @@ test('its limits change while it runs, and it is held and let go', async () => {
   expect(await groupFiles('cgroup.freeze')).toEqual(['0']);
 }, 600_000);
 
-test('a virtual machine starts, with its limits', async () => {
+test('a VM starts with its CPU limit applied', async () => {
   await admin.run(
     'POST',
     `${path}/qemu`,
@@ -119,7 +119,7 @@ test('a virtual machine starts, with its limits', async () => {
   expect(await machine.run(`cat /sys/fs/cgroup${group}/cpu.max`)).toBe('50000 100000');
 }, 1_000_000);
 
-test('guests stay when systemd starts the node anew, and are shut down with the machine', async () => {
+test('guests survive a service restart and are shut down with the host', async () => {
   const before = await init();
   await machine.run('systemctl restart ryokan', 300);
   await waitFor(

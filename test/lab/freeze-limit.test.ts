@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => guest?.stop());
 
-test('costs a minute; then the snapshot is taken without, with a warning, and the guest goes on', async () => {
+test('a hung freeze times out after a minute, and the snapshot is taken unfrozen with a warning', async () => {
   await guest.hang();
   const began = Date.now();
   const { log, exitstatus } = await guest.snapshot('late', 150);

@@ -62,12 +62,12 @@ const inUserMode = async (file: string, only: string, disk: number | string = 4,
 };
 
 test(
-  'whatever is wrong with a change, node and guests are reachable again',
+  'the node and its guests become reachable again after any broken network change',
   () => inUserMode('host-network', '^trial:', 4, packages),
   1_000_000,
 );
 
-test('a power cut during the trial leaves the old configuration', async () => {
+test('a power loss during a trial change restores the old configuration', async () => {
   const folder = await mkdtemp('/tmp/ryokan-network-lab-');
   const disk = join(folder, 'disk');
   try {
@@ -81,18 +81,18 @@ test('a power cut during the trial leaves the old configuration', async () => {
 }, 1_000_000);
 
 test(
-  'hosts of NetworkManager, netplan and systemd-networkd change to ifupdown2 and back',
+  'hosts using NetworkManager, netplan or systemd-networkd switch to ifupdown2 and back',
   () => inUserMode('network-managers', ''),
   1_000_000,
 );
 
-describe('in an emulated machine', () => {
+describe('emulated machine', () => {
   beforeAll(async () => {
     lab = await KernelLab.boot(testCacheDir(), [1]);
   }, 3_600_000);
   afterAll(() => lab?.remove());
 
-  test('a physical interface keeps its name where the kernel would choose another one', async () => {
+  test('a pinned physical interface keeps its name when the kernel would assign another', async () => {
     // Rebind the driver so that udev names the interfaces again, as it does after a reboot.
     const found = async () => {
       const names = await lab.run(`cd /sys/bus/virtio/drivers/virtio_net
@@ -114,7 +114,7 @@ ln -sf /bin/true /usr/sbin/update-initramfs`);
 
   // This test needs the emulated machine, because User-Mode Linux lacks nftables `inet` tables (combined IPv4
   // and IPv6).
-  test('the firewall filters by the connections that this kernel tracks on bridges', async () => {
+  test("the firewall filters bridged traffic using the kernel's connection tracking", async () => {
     const program = await bundleInside('firewall-packets.test');
     await lab.run(`set -e${systemScript('/dev/vda')}`);
     console.log(await lab.run(commandInSystem(program, ''), 900));

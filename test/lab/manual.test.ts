@@ -129,23 +129,26 @@ async function tidy(): Promise<void> {
     await shell(command).catch(() => undefined);
 }
 
-describe('the commands of', () => {
+describe('user guide commands', () => {
   const pages = [...manualCommands()].map(
     ([page, commands]) =>
       [page, commands.filter((one) => !notHere.some(([pattern]) => pattern.test(one)))] as const,
   );
 
-  test.each(pages.filter(([, commands]) => commands.length > 0))('%s', async (page, commands) => {
-    for (const command of given[page] ?? []) await shell(command);
-    const failed: string[] = [];
-    for (const command of commands)
-      await shell(here(command)).catch((error: Error) => failed.push(`${command}\n  ${error.message}`));
-    await tidy();
-    expect(failed).toEqual([]);
-  });
+  test.each(pages.filter(([, commands]) => commands.length > 0))(
+    'runs the commands on the page %s',
+    async (page, commands) => {
+      for (const command of given[page] ?? []) await shell(command);
+      const failed: string[] = [];
+      for (const command of commands)
+        await shell(here(command)).catch((error: Error) => failed.push(`${command}\n  ${error.message}`));
+      await tidy();
+      expect(failed).toEqual([]);
+    },
+  );
 });
 
-test('each reason against running a command is about one', () => {
+test('every skip pattern matches at least one command in the guide', () => {
   const all = [...manualCommands().values()].flat();
   expect(all.length).toBeGreaterThan(80);
   expect(notHere.filter(([pattern]) => !all.some((one) => pattern.test(one)))).toEqual([]);

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { startNode } from '../support/node/node.ts';
 import { startMany } from '../support/vm/many-starts.ts';
 
-test('50 starts at once: none is lost, and the node answers meanwhile', async () => {
+test('50 concurrent starts all succeed while the API stays responsive', async () => {
   const node = await startNode();
   try {
     const { ends, states, total, latencies } = await startMany(node, await node.admin(), {

@@ -21,6 +21,10 @@ afterAll(async () => {
 
 for (const name of Object.keys(operations) as OperationName[]) {
   for (const action of faultActions) {
-    test(`${name}: ${action}`, () => walk(guest, faults, name, action), 3_600_000);
+    test(
+      `${name}: recovers from the fault ${action} at every step`,
+      () => walk(guest, faults, name, action),
+      3_600_000,
+    );
   }
 }

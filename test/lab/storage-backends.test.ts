@@ -26,7 +26,7 @@ test.each(['lvmthin', 'lvm', 'lvm-chain', 'nfs', 'nfs-images', 'cifs', 'iscsi'])
   3_600_000,
 );
 
-test('storages of other types exchange disks', async () => {
+test('copies disks between storages of different types', async () => {
   const options = { disks, timeout: 3000 };
   const only = 'copies between storages';
   const output = await runTestsInUserMode(testCacheDir(), 'storage-drivers', only, options);

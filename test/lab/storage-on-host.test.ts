@@ -56,7 +56,7 @@ async function directory(properties: Record<string, string>): Promise<KilledSubj
 }
 
 killChecks('dir', () => directory({}));
-killChecks('dir with snapshots as layers', () => directory({ 'snapshot-as-volume-chain': '1' }));
+killChecks('dir with snapshots as volume chains', () => directory({ 'snapshot-as-volume-chain': '1' }));
 killChecks('btrfs', async () => {
   const path = join(folder, 'btrfs', String(++count));
   await createSubvolume(path);
@@ -68,7 +68,7 @@ killChecks('rbd', async () => {
   return killed({ type: 'rbd', properties, secrets, runFolder: join(folder, 'rbd') }, async () => {});
 });
 
-it('carries disks from each storage to each other one unchanged', async () => {
+it('copies disks between every pair of storages without changing their data', async () => {
   const path = join(folder, 'btrfs/pairs');
   await createSubvolume(path);
   const text = `dir: files

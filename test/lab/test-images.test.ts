@@ -67,7 +67,7 @@ describe('installer ISO', () => {
 
 describe('tiny guest', () => {
   test.each(['iso', 'disk'] as const)(
-    'boots from its %s, takes an address, obeys the power button',
+    'boots from its %s, gets a DHCP address and shuts down on the power button',
     async (from) => {
       const guest = await buildTinyGuest(testCacheDir());
       const media = from === 'iso' ? ['-cdrom', guest.iso] : virtioDisk(guest.disk, 'raw');
@@ -86,7 +86,7 @@ describe('tiny guest', () => {
 });
 
 describe('Debian disk image', () => {
-  test('boots to login, takes its address by DHCP on a bridge, answers ping and the guest agent', async () => {
+  test('boots to the login prompt, gets a DHCP lease and responds to ping and agent commands', async () => {
     const image = await buildDebianImage(testCacheDir());
     network = await createPrivateNetwork();
     await network.addTap('tap0');

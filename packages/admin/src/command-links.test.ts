@@ -25,20 +25,20 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 const link = () => linkInto({ target: at('local'), search: [at('local'), at('usr')] }, at('new/bin'));
 
-test('commands are linked once', () => {
+test('links each command only once', () => {
   expect(link()).toEqual(['pct', 'qm']);
   expect(readlinkSync(at('local/qm'))).toBe(at('new/bin/qm'));
   expect(link()).toEqual([]);
 });
 
-test('another program of the name stays', () => {
+test('leaves an unrelated program with the same name alone', () => {
   writeFileSync(at('usr/qm'), 'a mail program');
   symlinkSync('/bin/true', at('local/pct'));
   expect(link()).toEqual([]);
   expect(readdirSync(at('local'))).toEqual(['pct']);
 });
 
-test('a link to a checkout that is gone is replaced', () => {
+test('replaces a link to a checkout that no longer exists', () => {
   symlinkSync(at('old/bin/qm'), at('local/qm'));
   expect(link()).toEqual(['pct', 'qm']);
   expect(readlinkSync(at('local/qm'))).toBe(at('new/bin/qm'));

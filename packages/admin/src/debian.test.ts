@@ -10,17 +10,20 @@ it.each([
   ['old [12] | new', '13', 'new'],
   ['old [12] | new', '', 'new'],
   ['only-old [12]', '13', undefined],
-])('of %j Debian %j gets %j', (entry, release, name) => {
+])('resolves %j on Debian %j to %j', (entry, release, name) => {
   expect(packageFor(entry, release)).toBe(name);
 });
 
-it.each(['packaging/debian-packages.txt', 'test/packages.txt'])('%s has a package in every line', (path) => {
-  const lines = readFileSync(inProject(path), 'utf8')
-    .split('\n')
-    .filter((line) => !/^\s*(#|$)/.test(line));
-  for (const release of ['12', '13']) {
-    const names = readPackageList(inProject(path), release);
-    expect(names).toHaveLength(lines.length);
-    for (const name of names) expect(name).toMatch(/^[a-z0-9][a-z0-9.+-]+$/);
-  }
-});
+it.each(['packaging/debian-packages.txt', 'test/packages.txt'])(
+  '%s names a valid package on every line',
+  (path) => {
+    const lines = readFileSync(inProject(path), 'utf8')
+      .split('\n')
+      .filter((line) => !/^\s*(#|$)/.test(line));
+    for (const release of ['12', '13']) {
+      const names = readPackageList(inProject(path), release);
+      expect(names).toHaveLength(lines.length);
+      for (const name of names) expect(name).toMatch(/^[a-z0-9][a-z0-9.+-]+$/);
+    }
+  },
+);

@@ -9,7 +9,7 @@ const parameters = allMethods().flatMap(({ id, path, params }) =>
     .map(([name, schema]) => ({ id, name, schema })),
 );
 
-it('somebody has decided about every parameter that takes any text: secret, confidential, or a plain text', () => {
+it('classifies every free-text parameter as secret, confidential or plain text', () => {
   const undecided = parameters.filter(({ name, schema }) => decidedAudit(name, schema) === undefined);
   expect([...new Set(undecided.map(({ id, name }) => `${id} ${name}`))]).toEqual([]);
 });
@@ -24,7 +24,7 @@ it.each([
   ['lxc.create', 'env', 'digest'],
   ['access.userCreate', 'comment', 'text'],
   ['qemu.config.set', 'memory', 'text'],
-])('%s %s is kept as %s', (id, name, kind) => {
+])('%s parameter %s is logged as %s', (id, name, kind) => {
   const found = parameters.find((one) => one.id === id && one.name === name);
   expect(found && auditedAs(name, found.schema)).toBe(kind);
 });

@@ -33,7 +33,7 @@ describe('validate', () => {
     [{ list: ['a', 'b'] }, { list: 'a,b' }],
     [{ list: 'a;b c' }, { list: 'a;b c' }],
     [{ name: null, kind: undefined }, {}],
-  ])('%j becomes %j', (raw, value) => expect(validate(params, raw)).toEqual({ value }));
+  ])('converts %j to %j', (raw, value) => expect(validate(params, raw)).toEqual({ value }));
 
   test.each([
     [{ flag: 'true' }, 'flag', "type check ('boolean') failed - got 'true'"],
@@ -55,7 +55,7 @@ describe('validate', () => {
       'toString',
       'property is not defined in schema and the schema does not allow additional properties',
     ],
-  ])('%j is refused', (raw, key, text) =>
+  ])('rejects %j', (raw, key, text) =>
     expect(inEnglish(validate(params, raw as Record<string, unknown>).errors ?? {})).toEqual({ [key]: text }),
   );
 });
@@ -75,7 +75,7 @@ describe('property strings', () => {
     ['e1000,link_down=yes,queues=2', { model: 'e1000', link_down: true, queues: 2 }],
     ['virtio=AA:BB:CC:DD:EE:F0', { model: 'virtio', macaddr: 'AA:BB:CC:DD:EE:F0' }],
     ['model=virtio,link_down=off', { model: 'virtio', link_down: false }],
-  ])('%s', (text, value) => {
+  ])('parses and round-trips %s', (text, value) => {
     expect(parsePropertyString(fields, text)).toEqual(value);
     expect(parsePropertyString(fields, formatPropertyString(fields, value as never))).toEqual(value);
   });
@@ -89,11 +89,11 @@ describe('property strings', () => {
     ],
     ['virtio,queues=9', { queues: 'value must have a maximum value of 4' }],
     ['virtio,link_down=2', { link_down: "type check ('boolean') failed - got '2'" }],
-  ])('%s is refused', (text, errors) =>
+  ])('rejects %s', (text, errors) =>
     expect(inEnglish(readPropertyString(fields, text).errors ?? {})).toEqual(errors),
   );
 
-  test('errors inside a parameter name field and problem', () => {
+  test("names the field and the problem in the parameter's error", () => {
     const outer = Type.Object({ net0: Type.Optional(PropertyString(fields)) });
     expect(String(validate(outer, { net0: 'virtio,queues=x' }).errors?.net0)).toBe(
       "invalid format - format error\nqueues: type check ('integer') failed - got 'x'\n",
@@ -103,11 +103,11 @@ describe('property strings', () => {
 
 describe('formats', () => {
   test.each(['::', '::1', '2001:db8::1', '1:2:3:4:5:6:7:8', '::ffff:192.0.2.1', 'fe80::a'])(
-    '%s is IPv6',
+    'accepts %s as an IPv6 address',
     (text) => expect(isIpv6(text)).toBe(true),
   );
   test.each(['1', ':', ':::', '1::2::3', '1:2:3:4:5:6:7', '1:2:3:4:5:6:7:8:9', '12345::', '::1.2.3', 'g::'])(
-    '%s is not',
+    'rejects %s as an IPv6 address',
     (text) => expect(isIpv6(text)).toBe(false),
   );
   test.each([
@@ -121,10 +121,12 @@ describe('formats', () => {
     ['pve-storage-id', '../x', false],
     ['pve-node-list', '', true],
     ['no-such-format', 'anything', true],
-  ])('%s %s: %s', (format, text, good) => expect(checkFormat(format, text) === undefined).toBe(good));
+  ])('format %s accepts %s: %s', (format, text, good) =>
+    expect(checkFormat(format, text) === undefined).toBe(good),
+  );
 });
 
-test('UPIDs round-trip, and odd characters cannot break them', () => {
+test('UPIDs round-trip with special characters escaped, and malformed UPIDs are rejected', () => {
   const upid = {
     node: 'pve1',
     pid: 4711,

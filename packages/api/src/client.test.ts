@@ -47,7 +47,7 @@ const record = (verb: 'GET' | 'POST', path: string): Method<typeof params, typeo
 });
 
 describe('createClient', () => {
-  it('puts path, query and result together for GET', async () => {
+  it('builds the path and query of a GET request and returns the result', async () => {
     const client = createClient({ baseUrl, csrf: () => 'token' });
     const rows = await client.call(record('GET', '/nodes/{node}/x/{vmid}'), {
       node: 'n/1',
@@ -58,7 +58,7 @@ describe('createClient', () => {
     expect(last.url).toBe('/api2/json/nodes/n%2F1/x/100?force=1');
     expect(last.headers.csrfpreventiontoken).toBeUndefined();
   });
-  it('sends forms with a length and the CSRF token for POST', async () => {
+  it('sends a POST request as a form with Content-Length and the CSRF token', async () => {
     const client = createClient({ baseUrl, csrf: () => 'token', headers: () => ({ 'X-One': '1' }) });
     await client.call(record('POST', '/nodes/{node}/x/{vmid}'), {
       node: 'n',
@@ -71,11 +71,11 @@ describe('createClient', () => {
     expect(last.headers.csrfpreventiontoken).toBe('token');
     expect(last.headers['x-one']).toBe('1');
   });
-  it('hands over the total', async () => {
+  it('returns the total from the response', async () => {
     const answer = await createClient({ baseUrl }).request<unknown[]>('GET', '/list');
     expect(answer.total).toBe(7);
   });
-  it('throws the message and the parameter errors', async () => {
+  it('throws an ApiError with the message and the parameter errors', async () => {
     const failure = await createClient({ baseUrl })
       .request('GET', '/refused')
       .catch((error: unknown) => error);
@@ -88,7 +88,7 @@ describe('createClient', () => {
     ]);
     expect(error.errors).toEqual({ vmid: 'too small' });
   });
-  it('tells of a 401, by which login the call was made, and takes its reason phrase', async () => {
+  it("reports a 401 with the request's CSRF token and uses the reason phrase as the message", async () => {
     const told: (string | undefined)[] = [];
     let csrf = 'first';
     const client = createClient({ baseUrl, csrf: () => csrf, onUnauthenticated: (one) => told.push(one) });
@@ -97,7 +97,7 @@ describe('createClient', () => {
     await expect(call).rejects.toThrow('No ticket');
     expect(told).toEqual(['first']);
   });
-  it('says that nobody answers, and passes an abort on as it is', async () => {
+  it('reports an unreachable server as unavailable and rethrows an abort unchanged', async () => {
     const nobody = createClient({ baseUrl: 'http://127.0.0.1:1' });
     await expect(nobody.request('GET', '/x')).rejects.toMatchObject({ status: 0, code: 'unavailable' });
     const aborted = AbortSignal.abort();
@@ -109,11 +109,11 @@ describe('createClient', () => {
   });
 });
 
-describe('parameters', () => {
-  it('need every fragment of the path', () => {
+describe('parameter encoding', () => {
+  it('throws if a path parameter is empty', () => {
     expect(() => fillPath('/nodes/{node}', { node: '' })).toThrow("the path needs 'node'");
   });
-  it('leave out what was not given', () => {
+  it('omits null and undefined values', () => {
     expect(encodeParams({ a: null, b: undefined, c: 0, d: '' }).toString()).toBe('c=0&d=');
   });
 });

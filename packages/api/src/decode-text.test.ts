@@ -13,11 +13,11 @@ describe('decodeText', () => {
     ['UTF-16, big-endian, with a mark', Buffer.concat([Buffer.from([0xfe, 0xff]), utf16be])],
     ['UTF-16, little-endian, without a mark', utf16le],
     ['UTF-16, big-endian, without a mark', utf16be],
-  ])('reads %s', (_what, bytes) => {
+  ])('decodes %s', (_what, bytes) => {
     expect(decodeText(bytes)).toBe(text);
   });
 
-  it('marks what is no character', () => {
+  it('replaces invalid bytes with U+FFFD and accepts empty input', () => {
     expect(decodeText(Buffer.from('Büro', 'latin1'))).toBe('B\ufffdro');
     expect(decodeText(new Uint8Array())).toBe('');
   });

@@ -8,11 +8,11 @@ const points = (perDay: number, days: number) =>
     used: 100 * gib + (i / 2) * perDay,
   }));
 
-it('draws the line of the last days on', () => {
+it('extrapolates the recent growth linearly', () => {
   expect(daysUntilFull(points(10 * gib, 30), 230 * gib)).toBeCloseTo(23);
 });
 
-it('says nothing without growth, and nothing of a few hours', () => {
+it('returns undefined without growth or with less than two days of data', () => {
   expect(daysUntilFull(points(0, 30), gib)).toBeUndefined();
   expect(daysUntilFull(points(-gib, 30), gib)).toBeUndefined();
   expect(daysUntilFull(points(gib, 1), gib)).toBeUndefined();

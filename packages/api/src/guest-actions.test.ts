@@ -6,8 +6,8 @@ const allowed = (state: GuestState) =>
     .filter((one) => one.allowed)
     .map((one) => one.action);
 
-describe('power states', () => {
-  it('reads status, qmpstatus and the suspended lock', () => {
+describe('powerState', () => {
+  it('derives the power state from status, qmpstatus and the suspended lock', () => {
     expect(powerState({ status: 'running' })).toBe('running');
     expect(powerState({ status: 'running', qmpstatus: 'prelaunch' })).toBe('running');
     expect(powerState({ status: 'running', qmpstatus: 'paused' })).toBe('paused');
@@ -21,8 +21,8 @@ describe('power states', () => {
   });
 });
 
-describe('allowed actions', () => {
-  it('of a running guest', () => {
+describe('guestActions', () => {
+  it('lists the allowed actions of a running guest', () => {
     expect(allowed({ status: 'running', qmpstatus: 'running' })).toEqual([
       'shutdown',
       'stop',
@@ -37,7 +37,7 @@ describe('allowed actions', () => {
       'edit',
     ]);
   });
-  it('of a stopped guest', () => {
+  it('lists the allowed actions of a stopped guest', () => {
     expect(allowed({ status: 'stopped' })).toEqual([
       'start',
       'snapshot',
@@ -49,7 +49,7 @@ describe('allowed actions', () => {
       'remove',
     ]);
   });
-  it('of a paused guest', () => {
+  it('lists the allowed actions of a paused guest', () => {
     expect(allowed({ status: 'running', qmpstatus: 'paused' })).toEqual([
       'stop',
       'reset',
@@ -62,22 +62,22 @@ describe('allowed actions', () => {
       'edit',
     ]);
   });
-  it('of a hibernated guest: start or resume, nothing that would lose its memory', () => {
+  it('allows only start and resume for a hibernated guest', () => {
     expect(allowed({ status: 'stopped', lock: 'suspended' })).toEqual(['start', 'resume']);
   });
-  it('of a guest under a backup: looking only', () => {
+  it('allows only the console during a backup', () => {
     expect(allowed({ status: 'running', lock: 'backup' })).toEqual(['console']);
   });
-  it('of a template: cloning, changing and removing it, never power', () => {
+  it('allows only clone, migrate, edit and remove for a template', () => {
     expect(allowed({ status: 'stopped', template: 1 })).toEqual(['clone', 'migrate', 'edit', 'remove']);
   });
-  it('of a guest on a node that does not answer: stop and edit only', () => {
+  it("allows only stop and edit if the guest's state is unknown", () => {
     expect(allowed({ status: 'unknown' })).toEqual(['stop', 'edit']);
   });
 });
 
-describe('reasons', () => {
-  it('stand at every refused action and at no allowed one', () => {
+describe('action states', () => {
+  it('have a reason if and only if the action is not allowed', () => {
     const states: GuestState[] = [
       { status: 'running' },
       { status: 'stopped', protection: true },
@@ -89,7 +89,7 @@ describe('reasons', () => {
       for (const one of guestActions(state)) expect(one.reason === undefined).toBe(one.allowed);
     }
   });
-  it('name the hindrance that lasts longest', () => {
+  it('report the most permanent reason for a refusal', () => {
     expect(guestAction('remove', { status: 'running', protection: 1 }).reason?.key).toBe('protected');
     expect(guestAction('remove', { status: 'running' }).reason?.key).toBe('still-running');
     expect(guestAction('start', { status: 'running' }).reason?.key).toBe('already-running');

@@ -7,6 +7,6 @@ it.each([
   ['[fd00::1]:443', 'fd00::1', 443],
   ['[fd00::1]', 'fd00::1', 8006],
   ['fd00::1', 'fd00::1', 8006],
-])('%s is %s at port %i', (text, address, port) => {
+])('splits %s into address %s and port %i', (text, address, port) => {
   expect(splitHostPort(text)).toEqual({ address, port });
 });

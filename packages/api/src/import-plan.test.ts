@@ -30,7 +30,7 @@ const windows: ImportMetadata = {
   warnings: [],
 };
 
-it('makes parameters that a create call takes', () => {
+it('produces valid parameters for creating the VM', () => {
   const params = planImport(windows, { vmid: 120, storage: 'local', bridge: 'vmbr0' });
   expect(params).toEqual({
     vmid: '120',
@@ -53,7 +53,7 @@ it('makes parameters that a create call takes', () => {
   expect(validate(qemuCreate.params, { node: 'a', ...params }).errors).toBeUndefined();
 });
 
-it('does what was chosen for single disks and network devices', () => {
+it('applies the choices for individual disks and network devices', () => {
   const params = planImport(windows, {
     vmid: 120,
     storage: 'local',
@@ -74,7 +74,7 @@ it('does what was chosen for single disks and network devices', () => {
   expect(params).not.toHaveProperty('net1');
 });
 
-it('prepares for VirtIO: disks on SATA, in the boot order too', () => {
+it('moves disks to SATA and updates the boot order with prepareVirtio', () => {
   const params = planImport(windows, { vmid: 120, storage: 'local', prepareVirtio: true });
   expect(params).toMatchObject({
     scsihw: 'virtio-scsi-single',

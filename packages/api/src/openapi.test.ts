@@ -26,7 +26,7 @@ const operations = Object.entries(document.paths).flatMap(([path, verbs]) =>
   Object.entries(verbs).map(([verb, operation]) => ({ path, verb, operation })),
 );
 
-test('has every method once', () => {
+test('lists every method exactly once', () => {
   expect(document.openapi).toBe('3.1.0');
   expect(operations.map((one) => one.operation.operationId).sort()).toEqual(
     allMethods()
@@ -35,7 +35,7 @@ test('has every method once', () => {
   );
 });
 
-test('every fragment of a path is a required parameter, and no other is in the path', () => {
+test('declares exactly the placeholders of each path as required path parameters', () => {
   for (const { path, operation } of operations) {
     const named = [...path.matchAll(/\{([^}]+)\}/g)].map((match) => match[1]);
     const given = (operation.parameters ?? []).filter((one) => one.in === 'path');
@@ -44,7 +44,7 @@ test('every fragment of a path is a required parameter, and no other is in the p
   }
 });
 
-test('every schema is valid JSON Schema 2020-12 and every reference leads somewhere', () => {
+test('contains only valid JSON Schema 2020-12 schemas and resolvable references', () => {
   const ajv = new Ajv2020({ strict: false, validateFormats: false });
   let schemas = 0;
   const walk = (value: unknown): void => {
@@ -66,7 +66,7 @@ test('every schema is valid JSON Schema 2020-12 and every reference leads somewh
   expect(schemas).toBeGreaterThan(operations.length);
 });
 
-test('results stand in the envelope', () => {
+test('wraps results in the data envelope', () => {
   const schema = document.paths['/version']?.get?.responses['200']?.content?.['application/json']?.schema;
   expect(schema).toMatchObject({
     type: 'object',
@@ -75,7 +75,7 @@ test('results stand in the envelope', () => {
   });
 });
 
-test('writing needs the CSRF token beside a ticket; what anybody may call needs nothing', () => {
+test('requires a CSRF token with a ticket for writes, and no authentication for public methods', () => {
   expect(document.paths['/version']?.get?.security).toEqual([{ ticket: [] }, { apiToken: [] }]);
   expect(document.paths['/nodes/{node}/qemu']?.post?.security).toEqual([
     { ticket: [], csrf: [] },
@@ -84,7 +84,7 @@ test('writing needs the CSRF token beside a ticket; what anybody may call needs 
   expect(document.paths['/access/ticket']?.post?.security).toEqual([]);
 });
 
-test('numbered families are one pattern', () => {
+test('collapses a numbered family of parameters into one pattern property', () => {
   const create = document.components.schemas['qemu.create.parameters'] as {
     properties: Json;
     patternProperties: Record<string, Json>;
@@ -103,13 +103,16 @@ test('numbered families are one pattern', () => {
   expect(own).toEqual([]);
 });
 
-test.each([0, 3, 9, 10, 15, 29, 31, 99, 100, 128, 255, 299, 999])('numbers up to %i', (last) => {
-  const pattern = new RegExp(`^(?:${rangePattern(last)})$`);
-  for (let n = 0; n <= 1005; n++) expect(pattern.test(String(n)), String(n)).toBe(n <= last);
-  expect(pattern.test('00')).toBe(false);
-});
+test.each([0, 3, 9, 10, 15, 29, 31, 99, 100, 128, 255, 299, 999])(
+  'rangePattern matches exactly the numbers 0 to %i',
+  (last) => {
+    const pattern = new RegExp(`^(?:${rangePattern(last)})$`);
+    for (let n = 0; n <= 1005; n++) expect(pattern.test(String(n)), String(n)).toBe(n <= last);
+    expect(pattern.test('00')).toBe(false);
+  },
+);
 
-test('a property string is described in words and as a schema', () => {
+test('documents a property string in its description and as a schema', () => {
   const fields = Type.Object({
     bridge: Type.Optional(Type.String()),
     model: Enum(['e1000', 'virtio'], { defaultKey: true }),
@@ -125,7 +128,7 @@ test('a property string is described in words and as a schema', () => {
   });
 });
 
-test('command line and permission stand beside an operation as data', () => {
+test('exposes the CLI command, permission and task type as operation extensions', () => {
   const start = document.paths['/nodes/{node}/qemu/{vmid}/status/start']?.post;
   expect(start).toMatchObject({
     'x-cli': { command: 'qm start', args: ['vmid'] },
@@ -135,11 +138,11 @@ test('command line and permission stand beside an operation as data', () => {
   expect(document.paths['/access/ticket']?.post).toMatchObject({ 'x-permission': { user: 'world' } });
 });
 
-test('what a method is for is one paragraph, the first of the description', () => {
+test('keeps every method description to a single paragraph', () => {
   expect(allMethods().filter((method) => method.description.includes('\n\n'))).toEqual([]);
 });
 
-test('fields of property strings say what may stand without a key and what is another name', () => {
+test('marks the default key and the aliases of property string fields', () => {
   const netDevice = document.components.schemas['value.qemu.net']?.['x-property-string'] as {
     properties: Record<string, Json>;
   };
@@ -147,7 +150,7 @@ test('fields of property strings say what may stand without a key and what is an
   expect(netDevice.properties.e1000).toMatchObject({ 'x-alias': 'macaddr', 'x-key-alias': 'model' });
 });
 
-test('query parameters, uploads and tasks', () => {
+test('documents query parameters, uploads, tasks and nested permissions', () => {
   const method: Method = {
     id: 'x.list',
     verb: 'GET',

@@ -15,7 +15,7 @@ const kept = (backups: readonly KeptBackup[], retention: Retention): string[] =>
     mark === 'keep' ? [backups[index]?.volid ?? ''] : [],
   );
 
-describe('retention', () => {
+describe('markBackups', () => {
   const days = at(
     ...['2026-03-01 01:00', '2026-03-01 13:00', '2026-03-02 01:00', '2026-03-05 01:00', '2026-03-05 02:00'],
   );
@@ -28,11 +28,11 @@ describe('retention', () => {
     // `keep-last` already covers the latest day, so `keep-daily` keeps the two days before it.
     [{ 'keep-last': 1, 'keep-daily': 2 }, ['2026-03-01 13:00', '2026-03-02 01:00', '2026-03-05 02:00']],
     [{ 'keep-hourly': 1, 'keep-yearly': 1 }, ['2026-03-05 02:00']],
-  ])('keeps with %j', (retention, expected) => {
+  ])('keeps the expected backups for %j', (retention, expected) => {
     expect(kept(days, retention)).toEqual(expected);
   });
 
-  it('counts weeks from Monday, and gives those at the turn of the year to the year of their Thursday', () => {
+  it('uses ISO weeks, which start on Monday and can span the end of a year', () => {
     // 2026-12-28 is a Monday, and 2027-01-03 is the Sunday of the same week.
     const turn = at('2026-12-27 12:00', '2026-12-28 00:00', '2027-01-03 23:59', '2027-01-04 00:00');
     expect(kept(turn, { 'keep-weekly': 9 })).toEqual([
@@ -42,7 +42,7 @@ describe('retention', () => {
     ]);
   });
 
-  it('neither removes nor counts protected and renamed backups, and looks at each guest alone', () => {
+  it('neither removes nor counts protected and renamed backups, and prunes each guest separately', () => {
     const [one, two, three] = at('2026-03-01 01:00', '2026-03-02 01:00', '2026-03-03 01:00') as [
       KeptBackup,
       KeptBackup,
@@ -80,7 +80,7 @@ const keys = [
   'keep-yearly',
 ] as const;
 
-it('keeps its promises whatever the backups and rules are', () => {
+it('satisfies the retention invariants for random backups and rules', () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = randomly(seed);
     const span = 86_400 * 10 ** (random() * 3);
@@ -123,7 +123,7 @@ it('keeps its promises whatever the backups and rules are', () => {
   }
 });
 
-it('shows what is there after a year of rules', () => {
+it('simulates which backups remain after more than a year of daily backups', () => {
   const now = new Date('2026-12-31T22:00').getTime();
   const rules = { 'keep-last': 3, 'keep-daily': 7, 'keep-weekly': 4, 'keep-monthly': 6 };
   const times = simulateRetention(rules, 24, 400, now);

@@ -6,20 +6,20 @@ const busy = (disk: string) => msg('a.busy')`${disk} is in use`;
 /** Round-trips a value through JSON, as if a client had received it. */
 const sent = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 
-test('messages inside messages are translated too', () => {
+test('translates nested messages', () => {
   const text = textOfWire(sent(msg('a.of')`${'scsi0'}: ${busy('x')}`));
   expect(String(text)).toBe('scsi0: x is in use');
   expect(localize(text ?? '', japanese)).toBe('scsi0: x は使用中です');
   expect(localize(text ?? '', {})).toBe('scsi0: x is in use');
 });
 
-test('a Japanese sentence inside another one has no full stop of its own', () => {
+test('drops the period of a nested Japanese sentence before a period or closing parenthesis', () => {
   const catalogue = { 'a.busy': '{0} は使用中です。', 'a.why': '失敗しました ({0})。理由: {0}' };
   const text = msg('a.why')`failed: ${busy('x')}`;
   expect(localize(text, catalogue)).toBe('失敗しました (x は使用中です)。理由: x は使用中です。');
 });
 
-test('an answer has English properties, and texts for those with an ID', () => {
+test('withTexts returns English properties and adds texts for messages that have an ID', () => {
   expect(withTexts({ reason: 'plain', other: undefined })).toEqual({ reason: 'plain' });
   const answer = sent(withTexts({ reason: busy('x'), notes: ['plain', busy('y')] }));
   expect(answer).toMatchObject({ reason: 'x is in use', notes: ['plain', 'y is in use'] });
@@ -31,7 +31,7 @@ test('an answer has English properties, and texts for those with an ID', () => {
   expect(textsIn({ notes: ['plain'] }, 'notes')).toEqual(['plain']);
 });
 
-test('joined messages are one, line breaks can go', () => {
+test('translates joined messages and messages collapsed to one line', () => {
   expect(joinTexts(['a', 'b'], ', ')).toBe('a, b');
   const both = joinTexts([busy('x'), 'b'], '\n');
   expect(localize(both, japanese)).toBe('x は使用中です\nb');

@@ -16,24 +16,24 @@ function parse(command: string, ...argv: string[]) {
 }
 
 describe('options', () => {
-  it('takes a value after a blank, after =, and after a single dash', () => {
+  it('accepts a value after a space or =, with one or two dashes', () => {
     for (const argv of [['--memory', '64'], ['--memory=64'], ['-memory', '64'], ['-memory=64']]) {
       expect(parse('qm create', '100', ...argv).params).toEqual({ vmid: '100', memory: '64' });
     }
   });
 
-  it('keeps everything after the first =', () => {
+  it('splits an option at the first = only', () => {
     expect(parse('qm create', '100', '--net0=virtio,bridge=vmbr0').params.net0).toBe('virtio,bridge=vmbr0');
   });
 
-  it('takes members of a family up to its count', () => {
+  it('accepts only valid indexes of a numbered option', () => {
     expect(parse('qm create', '100', '--net3', 'virtio').params).toEqual({ vmid: '100', net3: 'virtio' });
     expect(() => parse('qm create', '100', '--net4', 'virtio')).toThrow("unknown option '--net4'");
     expect(() => parse('qm create', '100', '--net01', 'virtio')).toThrow("unknown option '--net01'");
     expect(() => parse('qm create', '100', '--net[n]', 'virtio')).toThrow('unknown option');
   });
 
-  it('reads booleans alone, with a value and negated', () => {
+  it('parses a boolean as a bare flag, with a value and with a no- prefix', () => {
     const onboot = (...argv: string[]) => parse('qm create', ...argv).params.onboot;
     expect(onboot('100', '--onboot')).toBe('1');
     expect(onboot('--onboot', '100')).toBe('1');
@@ -44,12 +44,12 @@ describe('options', () => {
     expect(() => onboot('100', '--no-onboot=1')).toThrow('takes no value');
   });
 
-  it('collects a repeated list option and refuses any other repetition', () => {
+  it('collects a repeated list option and rejects other repeated options', () => {
     expect(parse('qm create', '100', '--tags', 'a', '--tags', 'b').params.tags).toEqual(['a', 'b']);
     expect(() => parse('qm create', '100', '--memory', '1', '--memory', '2')).toThrow('more than once');
   });
 
-  it('takes values that begin with a dash, but not another option', () => {
+  it('accepts a value that starts with a dash unless it is a known option', () => {
     expect(parse('qm set', '100', '--description', '-x').params.description).toBe('-x');
     expect(() => parse('qm set', '100', '--description', '--memory', '3')).toThrow(
       "'--description' needs a value",
@@ -57,18 +57,18 @@ describe('options', () => {
     expect(() => parse('qm set', '100', '--description')).toThrow("'--description' needs a value");
   });
 
-  it('asks for a password without a value', () => {
+  it('prompts for a password option that has no value', () => {
     expect(parse('qm create', '100', '--cipassword', '--onboot').prompts).toEqual(['cipassword']);
     expect(parse('qm create', '100', '--cipassword', 'x').params.cipassword).toBe('x');
   });
 
-  it('keeps the common options apart', () => {
+  it('separates common options from method parameters', () => {
     const parsed = parse('qm create', '100', '--output-format', 'json', '-q', '--data', '/d');
     expect(parsed.options).toEqual({ 'output-format': 'json', quiet: '1', data: '/d' });
     expect(parsed.params).toEqual({ vmid: '100' });
   });
 
-  it('takes any unique beginning of a name, in capitals too', () => {
+  it('accepts any unique prefix of an option name, ignoring case', () => {
     expect(parse('qm create', '100', '-mem', '64', '--CIPASS=x', '--no-onb').params).toEqual({
       vmid: '100',
       memory: '64',
@@ -83,13 +83,13 @@ describe('options', () => {
     expect(parse('qm set', '100', '--description', '--mem').params.description).toBe('--mem');
   });
 
-  it('names the option that was probably meant', () => {
+  it('suggests the closest option for a typo', () => {
     expect(() => parse('qm create', '100', '--memroy', '1')).toThrow('did you mean --memory?');
   });
 });
 
 describe('positional arguments', () => {
-  it('gives them their names in order', () => {
+  it('assigns arguments to parameters in order', () => {
     expect(parse('qm disk resize', '100', 'scsi0', '+1G').params).toEqual({
       vmid: '100',
       disk: 'scsi0',
@@ -97,16 +97,16 @@ describe('positional arguments', () => {
     });
   });
 
-  it('puts the rest into a last argument that is a list', () => {
+  it('collects the remaining arguments into a trailing list parameter', () => {
     expect(parse('qm guest exec', '100', '--', 'ls', '-l', '/').params.command).toEqual(['ls', '-l', '/']);
   });
 
-  it('accepts them as options, but not both', () => {
+  it('accepts a positional parameter as an option, but not in both forms at once', () => {
     expect(parse('qm create', '--vmid', '100').params).toEqual({ vmid: '100' });
     expect(() => parse('qm create', '--vmid', '100', '101')).toThrow('both by position and as an option');
   });
 
-  it('says what is missing and what is too much', () => {
+  it('reports missing and extra arguments', () => {
     expect(() => parse('qm disk resize', '100')).toThrow('missing: <disk> <size>');
     expect(() => parse('qm create', '100', '101', '102')).toThrow('too many arguments: 101 102');
     expect(() => parse('qm create')).toThrow(UsageError);

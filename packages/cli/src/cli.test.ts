@@ -18,8 +18,8 @@ async function seen(test: (path: string) => boolean): Promise<void> {
   throw new Error(`not seen; only ${daemon.received.map((one) => one.path).join(' ')}`);
 }
 
-describe('calls', () => {
-  it('fills in the node, encodes the path and sends the rest as a form', async () => {
+describe('API calls', () => {
+  it('fills in the local node and sends non-path parameters as a form body', async () => {
     daemon.handle = () => data(null);
     const result = await run('qm set 100 --memory 64 --delete net0 --delete net1');
     expect(result).toEqual({ code: 0, out: '', err: '' });
@@ -33,7 +33,7 @@ describe('calls', () => {
     ]);
   });
 
-  it('sends queries with GET and DELETE and takes the storage out of a volume id', async () => {
+  it('derives the storage from the volume ID and rejects a malformed ID', async () => {
     daemon.handle = () => data(null);
     await run('pvesm free local:iso/a.iso');
     expect(daemon.received[0]?.path).toBe('/nodes/pve1/storage/local/content/local%3Aiso%2Fa.iso');
@@ -42,13 +42,13 @@ describe('calls', () => {
     expect(wrong.err).toContain("'a.iso' is no volume id");
   });
 
-  it('says which storage API it stands for without asking the node', async () => {
+  it('prints the storage API version without contacting the node', async () => {
     expect((await run('pvesm apiinfo')).out).toBe('APIVER 15\nAPIAGE 6\n');
     expect((await run('pvesm apiinfo --output-format json')).out).toBe('{"apiver":15,"apiage":6}\n');
     expect(daemon.received).toEqual([]);
   });
 
-  it('prints the command line of a start as a shell takes it', async () => {
+  it('prints the QEMU command line with shell quoting', async () => {
     daemon.handle = () =>
       data(['/usr/bin/qemu-system-x86_64', '-name', 'my vm', '-blockdev', '{"a":1}', "it's"]);
     const line = `/usr/bin/qemu-system-x86_64 -name 'my vm' -blockdev '{"a":1}' 'it'\\''s'\n`;
@@ -58,14 +58,14 @@ describe('calls', () => {
     expect((await run('qm showcmd 100 --pretty')).out).toBe(line.replaceAll(' -', ' \\\n  -'));
   });
 
-  it('takes another node by option', async () => {
+  it('targets another node with --node', async () => {
     daemon.handle = () => data([]);
     await run('qm list --node pve2 --full');
     expect(daemon.received[0]?.path).toBe('/nodes/pve2/qemu');
     expect(daemon.received[0]?.params.get('full')).toBe('1');
   });
 
-  it('lists guests in the columns that scripts know', async () => {
+  it('lists VMs with the same columns as Proxmox VE', async () => {
     daemon.handle = () =>
       data([
         { vmid: 101, name: '旅館', status: 'running', maxmem: 2 ** 31, maxdisk: 2 ** 33, pid: 4711 },
@@ -83,7 +83,7 @@ describe('calls', () => {
     expect((await run('qm list --noheader --limit 1')).out).toMatch(/^101 /);
   });
 
-  it('shows containers and snapshots in the lines that scripts know', async () => {
+  it('lists containers and snapshots in the same format as Proxmox VE', async () => {
     daemon.handle = () =>
       data([
         { vmid: 201, name: 'b', status: 'running', lock: 'backup' },
@@ -112,7 +112,7 @@ describe('calls', () => {
     );
   });
 
-  it('writes JSON and YAML', async () => {
+  it('prints JSON, YAML or text and rejects unknown output formats', async () => {
     daemon.handle = () => data({ digest: 'x', name: 'a: b' });
     expect((await run('qm config 100 --output-format json')).out).toBe('{"digest":"x","name":"a: b"}\n');
     expect((await run('qm config 100 -o yaml')).out).toBe('---\ndigest: x\nname: "a: b"\n');
@@ -120,7 +120,7 @@ describe('calls', () => {
     expect((await run('qm config 100 --output-format xml')).code).toBe(2);
   });
 
-  it('asks for passwords and reads keys from their file', async () => {
+  it('prompts for a password and reads SSH keys from a file', async () => {
     daemon.handle = () => data(null);
     await run('qm create 100 --sshkeys /keys --cipassword', {
       readText: (path) => (path === '/keys' ? 'ssh-ed25519 AAAA me\n' : '{"node":"pve1"}'),
@@ -131,7 +131,7 @@ describe('calls', () => {
 });
 
 describe('errors', () => {
-  it('shows the message and one line a parameter, with exit code 255', async () => {
+  it('prints the message and one line per parameter, and exits with 255', async () => {
     daemon.handle = () => ({
       status: 400,
       body: { data: null, message: 'Parameter verification failed.\n', errors: { memory: 'too much' } },
@@ -143,14 +143,14 @@ describe('errors', () => {
     });
   });
 
-  it('shows the status line when there is no JSON', async () => {
+  it('prints the HTTP status text when the response has no error message', async () => {
     daemon.handle = () => ({ status: 401, body: 'x' });
     const { code, err } = await run('qm list');
     expect(code).toBe(255);
     expect(err).toBe('Unauthorized\n');
   });
 
-  it('says that the connection broke', async () => {
+  it('reports a dropped connection and exits with 1', async () => {
     daemon.handle = () => {
       void daemon.stop();
       return undefined;
@@ -168,7 +168,7 @@ describe('tasks', () => {
     return upid;
   };
 
-  it('streams the log and ends with the task', async () => {
+  it('streams the task log and exits when the task finishes', async () => {
     const upid = start();
     daemon.log(upid, 'before');
     let out = '';
@@ -186,7 +186,7 @@ describe('tasks', () => {
     expect(out).toBe('before\nline 2\n');
   });
 
-  it('needs no polling to notice the end', async () => {
+  it('detects task completion from events without waiting for the next poll', async () => {
     const upid = start();
     const running = run('qm start 100');
     await seen((path) => path === '/cluster/events');
@@ -199,14 +199,14 @@ describe('tasks', () => {
     expect(daemon.received.filter((one) => one.path.endsWith('/status')).length).toBeLessThan(5);
   });
 
-  it('fails as the task fails, the reason on stderr', async () => {
+  it('exits with 255 and prints the error to stderr when the task fails', async () => {
     const upid = start();
     daemon.log(upid, 'trying');
     daemon.end(upid, 'no such disk');
     expect(await run('qm start 100')).toEqual({ code: 255, out: 'trying\n', err: 'no such disk\n' });
   });
 
-  it('succeeds with warnings', async () => {
+  it('exits with 0 when the task finishes with warnings', async () => {
     const upid = start();
     daemon.end(upid, 'WARNINGS: 2');
     const { code, err } = await run('qm start 100');
@@ -214,7 +214,7 @@ describe('tasks', () => {
     expect(err).toBe('The task ended with WARNINGS: 2\n');
   });
 
-  it('works without an event stream', async () => {
+  it('falls back to polling when there is no event stream', async () => {
     daemon.hasEvents = false;
     const upid = start();
     const running = run('qm start 100');
@@ -224,7 +224,7 @@ describe('tasks', () => {
     expect(await running).toEqual({ code: 0, out: 'a\n', err: '' });
   });
 
-  it('waits for a daemon that restarts', async () => {
+  it('keeps following a task across a daemon restart', async () => {
     const upid = start();
     daemon.log(upid, 'a');
     const running = run('qm start 100');
@@ -237,7 +237,7 @@ describe('tasks', () => {
     expect(await running).toEqual({ code: 0, out: 'a\nb\n', err: '' });
   });
 
-  it('stops the task at the first Ctrl-C and leaves it alone at the second', async () => {
+  it('stops its own task on Ctrl-C but only detaches from a followed task', async () => {
     const upid = start();
     let interrupt = () => {};
     const onInterrupt = (handler: () => void) => {
@@ -265,7 +265,7 @@ describe('tasks', () => {
     expect(daemon.tasks.get(watched)?.exitstatus).toBeUndefined();
   });
 
-  it('keeps stdout for the result in JSON, and prints the UPID alone with --detach', async () => {
+  it('keeps the task log off stdout with --detach, JSON output and --quiet', async () => {
     const upid = start();
     expect((await run('qm start 100 --detach')).out).toBe(`${upid}\n`);
     daemon.log(upid, 'a');
@@ -274,7 +274,7 @@ describe('tasks', () => {
     expect(await run('qm start 100 --quiet')).toEqual({ code: 0, out: '', err: '' });
   });
 
-  it('draws progress on a terminal only', async () => {
+  it('shows and redraws a progress line when stderr is a terminal', async () => {
     const upid = start();
     let err = '';
     const running = run('qm start 100', {
@@ -296,7 +296,7 @@ describe('tasks', () => {
 });
 
 describe('pvesh', () => {
-  it('reads a path as a table of its schema', async () => {
+  it('prints a GET result as a table formatted by the result schema', async () => {
     daemon.handle = () => data([{ node: 'pve1', status: 'online', maxmem: 2 ** 30 }]);
     const { out } = await run('pvesh get /nodes');
     expect(out).toContain('│ node │ status │   maxmem │');
@@ -306,7 +306,7 @@ describe('pvesh', () => {
     );
   });
 
-  it('takes parameters that are not in the path, and localhost for this node', async () => {
+  it('resolves localhost to the local node and accepts only non-path parameters as options', async () => {
     daemon.handle = () => data(null);
     await run('pvesh set /nodes/localhost/qemu/100/config --memory 5');
     expect(daemon.received[0]?.path).toBe('/nodes/pve1/qemu/100/config');
@@ -324,7 +324,7 @@ describe('pvesh', () => {
     expect((await run('pvesh create /nodes/pve1/qemu/100/status/start')).out).toBe(`a\n${upid}\n`);
   });
 
-  it('lists fixed and listed children with what they can do', async () => {
+  it('lists static and dynamic child paths with their capabilities', async () => {
     daemon.handle = ({ path }) => data(path.endsWith('/qemu') ? [{ vmid: 100 }, { vmid: 101 }] : []);
     expect((await run('pvesh ls /nodes/pve1/qemu')).out).toBe('D----      100\nD----      101\n');
     expect((await run('pvesh ls /nodes/pve1/qemu/100')).out).toBe(
@@ -334,8 +334,8 @@ describe('pvesh', () => {
   });
 });
 
-describe('other names', () => {
-  it('knows aliases, groups below ryokan and the old form of agent commands', async () => {
+describe('alternative command names', () => {
+  it('accepts groups as ryokan subcommands and the legacy form of agent commands', async () => {
     daemon.handle = () => data([]);
     await run('ryokan --data /data qm list');
     await run('qm --data=/data list');
@@ -347,7 +347,7 @@ describe('other names', () => {
     }
   });
 
-  it('prints events as lines', async () => {
+  it('prints each event as a JSON line', async () => {
     const running = run('ryokan events --limit 1');
     await seen((path) => path === '/cluster/events');
     await new Promise((resolve) => setTimeout(resolve, 50));

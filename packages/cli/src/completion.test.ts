@@ -31,8 +31,8 @@ async function described(name: string, ...words: string[]): Promise<string[]> {
 const offered = async (name: string, ...words: string[]): Promise<string[]> =>
   (await described(name, ...words)).map((line) => line.split('\t', 1)[0] as string);
 
-describe('candidates', () => {
-  it('offers the words of commands', async () => {
+describe('completion candidates', () => {
+  it('completes command and subcommand names', async () => {
     expect(await offered('qm', 'st')).toEqual(['start']);
     expect(await offered('qm', '')).toContain('disk');
     expect(await offered('qm', 'disk', '')).toEqual(['import', 'resize']);
@@ -42,13 +42,13 @@ describe('candidates', () => {
     expect(await offered('ryokan', 'com')).toEqual(['completion']);
   });
 
-  it('says what commands and options are for', async () => {
+  it('includes descriptions of commands and options', async () => {
     expect(await described('qm', 'sta')).toEqual(['start\tStarts the virtual machine.']);
     expect(await described('qm', 'create', '100', '--mem')).toEqual(['--memory\tMemory in MiB.']);
     expect(await described('qm', 'terminal', '100', '--if')).toEqual(['--iface\tThe serial port.']);
   });
 
-  it('offers what the node has', async () => {
+  it('completes VMIDs, nodes, storages, volumes and config keys from the API', async () => {
     expect(await described('qm', 'start', '')).toEqual(['100\tweb', '101']);
     expect(await described('qm', 'start', '--node', '')).toEqual(['pve1\tonline']);
     expect(await described('pvesm', 'free', '')).toEqual(['local:\tdir']);
@@ -56,7 +56,7 @@ describe('candidates', () => {
     expect(await offered('qm', 'set', '100', '--delete', '')).toEqual(['name', 'net0']);
   });
 
-  it('offers options that are not there yet, and their values', async () => {
+  it('completes unused options and their values', async () => {
     expect(await offered('qm', 'create', '100', '--mem')).toEqual(['--memory']);
     expect(await offered('qm', 'create', '100', '--memory', '5', '--mem')).toEqual([]);
     expect(await offered('qm', 'create', '100', '--net0', 'x', '--net')).toEqual(['--net1']);
@@ -67,7 +67,7 @@ describe('candidates', () => {
     expect(await offered('ryokan', 'completion', '')).toEqual(['bash', 'zsh', 'fish']);
   });
 
-  it('walks API paths', async () => {
+  it('completes pvesh verbs, API paths and parameters', async () => {
     expect(await offered('pvesh', 'g')).toEqual(['get']);
     expect(await offered('pvesh', 'get', '/')).toEqual(['/nodes/']);
     expect(await offered('pvesh', 'get', '/nodes/')).toEqual(['/nodes/pve1/']);
@@ -75,18 +75,18 @@ describe('candidates', () => {
     expect(await offered('pvesh', 'set', '/nodes/pve1/qemu/100/config', '--mem')).toEqual(['--memory']);
   });
 
-  it('offers nothing, and no error, when the node is away', async () => {
+  it('prints nothing and succeeds when the daemon is unreachable', async () => {
     expect(await runTest(['qm', '--complete', 'start', ''])).toEqual({ code: 0, out: '', err: '' });
   });
 });
 
-describe('scripts', () => {
-  it('name every command', () => {
+describe('completion scripts', () => {
+  it('registers all command names for each supported shell', () => {
     for (const shell of shells) expect(completionScript(shell, ['qm', 'pvesm'])).toMatch(/qm pvesm/);
     expect(completionScript('tcsh', ['qm'])).toBeUndefined();
   });
 
-  it('work in bash: words, descriptions cut off, colons kept', () => {
+  it('strips descriptions and handles colons in volume IDs in bash', () => {
     const folder = mkdtempSync(join(tmpdir(), 'ryokan-completion-'));
     try {
       const program = join(folder, 'qm');

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { runTest } from './test-support.ts';
 
 describe('help', () => {
-  it('shows a command with its parameters', async () => {
+  it('prints the usage and parameters of a command', async () => {
     const { code, out } = await runTest(['qm', 'help', 'create'], { columns: 60 });
     expect(code).toBe(0);
     expect(out).toMatchInlineSnapshot(`
@@ -42,7 +42,7 @@ describe('help', () => {
     `);
   });
 
-  it('is the same by --help, whatever else stands there', async () => {
+  it('prints the same help for help, --help and -h, regardless of other arguments', async () => {
     const help = await runTest(['qm', 'help', 'start']);
     expect(await runTest(['qm', 'start', '--help'])).toEqual(help);
     expect(await runTest(['qm', 'start', '100', '-h'])).toEqual(help);
@@ -50,7 +50,7 @@ describe('help', () => {
     expect(await runTest(['ryokan', 'qm', 'help', 'boot'])).toEqual(help);
   });
 
-  it('lists the commands of a group; to stderr when a word was missing', async () => {
+  it('lists the commands of a group, on stderr if no command was given', async () => {
     const asked = await runTest(['qm', 'help']);
     expect(asked.code).toBe(0);
     expect(asked.out).toContain('  qm disk resize <vmid> <disk> <size> [OPTIONS]\n        Grows a disk.\n');
@@ -59,7 +59,7 @@ describe('help', () => {
     expect(missing).toEqual({ code: 2, out: '', err: asked.out });
   });
 
-  it('shows the usage of a path', async () => {
+  it('prints the usage of an API path', async () => {
     const { out } = await runTest(['pvesh', 'usage', '/nodes/x/qemu']);
     expect(out).toMatchInlineSnapshot(`
       "USAGE: pvesh get /nodes/x/qemu [OPTIONS]
@@ -72,26 +72,26 @@ describe('help', () => {
     expect(verbose.out).not.toContain('--node');
   });
 
-  it('tells the exit codes', async () => {
+  it('lists the common options and exit codes', async () => {
     const { out } = await runTest(['qm', 'help', 'options']);
     expect(out).toContain('--output-format <text|json|json-pretty|yaml>');
     expect(out).toContain('255 rejected by the API');
   });
 });
 
-describe('wrong words', () => {
-  it('suggests near commands', async () => {
+describe('usage errors', () => {
+  it('suggests similar commands for a typo', async () => {
     const { code, err } = await runTest(['qm', 'strat', '100']);
     expect(code).toBe(2);
     expect(err).toBe("unknown command 'qm strat'; did you mean 'qm start'?\n");
   });
 
-  it('lists what can follow', async () => {
+  it('lists the subcommands of an incomplete command', async () => {
     const { err } = await runTest(['qm', 'disk']);
     expect(err).toBe("'qm disk' needs one more word:\n  qm disk import\n  qm disk resize\n");
   });
 
-  it('shows the synopsis of a command used wrongly', async () => {
+  it('prints the synopsis when arguments are missing', async () => {
     const { code, err } = await runTest(['qm', 'disk', 'resize', '100']);
     expect(code).toBe(2);
     expect(err).toBe(
@@ -99,7 +99,7 @@ describe('wrong words', () => {
     );
   });
 
-  it('knows which verbs a path has', async () => {
+  it('suggests valid verbs and paths for pvesh', async () => {
     expect((await runTest(['pvesh', 'set', '/nodes'])).err).toBe("no 'set' on '/nodes'; there is: get\n");
     expect((await runTest(['pvesh', 'get', '/node'])).err).toContain(
       "there is no path '/node' in the API. Near it: /nodes",
@@ -107,7 +107,7 @@ describe('wrong words', () => {
     expect((await runTest(['pvesh', 'gett', '/nodes'])).err).toContain("did you mean 'get'?");
   });
 
-  it('says how to reach a node that does not run', async () => {
+  it('reports a stopped daemon and a wrong data directory', async () => {
     const { code, err } = await runTest(['qm', 'list']);
     expect(code).toBe(1);
     expect(err).toContain('The node is not running: nothing answers at /nonexistent/daemon.sock.');

@@ -6,11 +6,11 @@ import { methodsAt, paramKey, paramsOf } from './manifest.ts';
 import { buildCliManifest } from './manifest-build.ts';
 import { testManifest } from './test-support.ts';
 
-describe('the manifest', () => {
+describe('CLI manifest', () => {
   const { manifest, help } = testManifest();
   const create = manifest.methods.find((one) => one.command === 'qm create');
 
-  it('folds a family into one parameter with its count', () => {
+  it('collapses a numbered family into one parameter with a count', () => {
     if (!create) throw new Error('qm create is missing');
     const params = paramsOf(manifest, create);
     expect(Object.keys(params)).toEqual([
@@ -28,13 +28,13 @@ describe('the manifest', () => {
     expect(paramKey(params, 'toString')).toBeUndefined();
   });
 
-  it('stores equal parameters once', () => {
+  it('deduplicates identical parameter definitions', () => {
     const vmids = manifest.methods.flatMap((one) => ('vmid' in one.params ? [one.params.vmid] : []));
     expect(vmids.length).toBeGreaterThan(3);
     expect(new Set(vmids).size).toBe(1);
   });
 
-  it('keeps texts for help apart', () => {
+  it('stores help texts separately from the manifest', () => {
     expect(help.methods[manifest.methods.indexOf(create as never)]).toBe('Creates a virtual machine.');
     expect(help.defs[create?.params['net[n]'] ?? -1]).toEqual({
       description: 'A network device.',
@@ -44,11 +44,11 @@ describe('the manifest', () => {
   });
 });
 
-describe('paths', () => {
+describe('methodsAt', () => {
   const { manifest } = testManifest();
   const at = (path: string) => methodsAt(manifest, path).map((one) => [one.method.id, one.values]);
 
-  it('finds every verb of a path', () => {
+  it('returns the method for each verb of a path', () => {
     expect(at('/nodes/pve1/qemu/100/config/')).toEqual([
       ['qemu.config.get', { node: 'pve1', vmid: '100' }],
       ['qemu.config.set', { node: 'pve1', vmid: '100' }],
@@ -56,24 +56,24 @@ describe('paths', () => {
     expect(at('nodes//pve1/nothing')).toEqual([]);
   });
 
-  it('takes the rest of the path as a volume', () => {
+  it('treats the rest of the path as the volume, including slashes', () => {
     expect(at('/nodes/pve1/storage/local/content/local:iso/a.iso')).toEqual([
       ['storage.free', { node: 'pve1', storage: 'local', volume: 'local:iso/a.iso' }],
     ]);
   });
 });
 
-describe('the real registry', () => {
+describe('manifest of the real registry', () => {
   const methods = allMethods();
   const { manifest, help } = buildCliManifest(methods, '0');
 
-  it('has every method', () => {
+  it('contains every method', () => {
     expect(manifest.methods.map((one) => one.id)).toEqual(methods.map((one) => one.id));
     expect(help.methods).toHaveLength(methods.length);
     expect(help.defs).toHaveLength(manifest.defs.length);
   });
 
-  it('takes positional arguments and columns that exist', () => {
+  it('refers only to existing parameters and result fields in args and columns', () => {
     for (const method of manifest.methods) {
       for (const name of method.args ?? []) {
         expect(paramKey(paramsOf(manifest, method), name), `${method.id}: <${name}>`).toBe(name);
@@ -83,7 +83,7 @@ describe('the real registry', () => {
     }
   });
 
-  it('gives each command words of its own', () => {
+  it('has no duplicate command names or aliases', () => {
     const words = manifest.methods.flatMap((one) =>
       one.command ? [one.command, ...(one.aliases ?? [])] : [],
     );
@@ -92,7 +92,7 @@ describe('the real registry', () => {
     expect(own.filter((one) => words.includes(one))).toEqual([]);
   });
 
-  it('fits into what can be read in a moment', () => {
+  it('stays below 400 kB so that it loads quickly', () => {
     expect(JSON.stringify(manifest).length).toBeLessThan(400_000);
   });
 });

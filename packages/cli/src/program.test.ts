@@ -59,8 +59,8 @@ function ended(child: ChildProcess): Promise<Ended> {
   });
 }
 
-describe('the program', () => {
-  it('is what its link is called', async () => {
+describe('built CLI', () => {
+  it('selects the command by symlink name or first argument', async () => {
     daemon.handle = () => ({ body: { data: [{ vmid: 100, status: 'running', name: 'a' }] } });
     const { code, out } = await run('qm', 'list', '--output-format', 'yaml');
     expect(out).toBe('---\n- vmid: 100\n  status: running\n  name: a\n');
@@ -70,7 +70,7 @@ describe('the program', () => {
     expect((await run('dist/cli.cjs', 'qm', 'help', 'start')).out).toContain('USAGE: qm start <vmid>');
   });
 
-  it('ends quietly when its reader has enough', async () => {
+  it('exits with 0 and no error when the reader closes the pipe early', async () => {
     const rows = Array.from({ length: 20_000 }, (_, i) => ({
       vmid: 100 + i,
       status: 'running',
@@ -87,12 +87,12 @@ describe('the program', () => {
     expect(err).toBe('');
   });
 
-  it('writes large answers whole into a pipe', async () => {
+  it('writes a large response to a pipe without truncating it', async () => {
     const { out } = await run('qm', 'list', '-o', 'json');
     expect(JSON.parse(out)).toHaveLength(20_000);
   });
 
-  it('stops its task at SIGINT', async () => {
+  it('stops its task on SIGINT', async () => {
     const upid = daemon.upid();
     daemon.handle = () => ({ body: { data: upid } });
     const child = start(join(folder, 'qm'), ['start', '100']);
@@ -157,7 +157,7 @@ describe('qm terminal', () => {
   const restored = / echo .*/;
   const poll = (read: () => string) => expect.poll(read, { timeout: 30_000, interval: 10 });
 
-  it('passes keys and output, Ctrl-C included, and leaves with Ctrl-O', async () => {
+  it('forwards input and output, including Ctrl-C, and exits on Ctrl-O', async () => {
     const terminal = open('100');
     await poll(terminal.screen).toContain('login: ');
     terminal.pty.write('root\x03');
@@ -170,7 +170,7 @@ describe('qm terminal', () => {
     expect(terminal.screen()).toMatch(/ icanon /);
   });
 
-  it('gives the terminal back when the guest goes', async () => {
+  it('restores the terminal when the guest disconnects', async () => {
     const terminal = open('100');
     await poll(terminal.screen).toContain('login: ');
     port?.destroy();
@@ -178,7 +178,7 @@ describe('qm terminal', () => {
     expect(terminal.screen()).toMatch(/ icanon /);
   });
 
-  it('gives the terminal back when it is told to end', async () => {
+  it('restores the terminal on SIGTERM', async () => {
     const terminal = open('100');
     await poll(terminal.screen).toContain('login: ');
     process.kill(Number(/pid (\d+)/.exec(terminal.screen())?.[1]), 'SIGTERM');
@@ -186,7 +186,7 @@ describe('qm terminal', () => {
     expect(terminal.screen()).toMatch(/ icanon /);
   });
 
-  it('takes another key to leave', async () => {
+  it('uses the escape key given with --escape', async () => {
     const terminal = open("100 --escape '^]'");
     await poll(terminal.screen).toContain('login: ');
     terminal.pty.write('\x0f\x1d');
@@ -194,7 +194,7 @@ describe('qm terminal', () => {
     expect(received).toBe('\x0f');
   });
 
-  it('says what to do when there is no such port', async () => {
+  it('explains how to add a missing serial port and rejects invalid arguments', async () => {
     const { code, err } = await run('qm', 'terminal', '101');
     expect(code).toBe(1);
     expect(err).toContain('qm set 101 --serial0 socket');

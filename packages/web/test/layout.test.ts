@@ -39,8 +39,8 @@ async function burst(server: MockServer): Promise<void> {
   }
 }
 
-describe('the first page', () => {
-  test(`loads less than ${loadLimitKiB} KiB, consoles and plots left for later`, async () => {
+describe('first page load', () => {
+  test(`downloads less than ${loadLimitKiB} KiB and defers the console and plot code`, async () => {
     await withServer(1000, async (server) => {
       const loaded = new Map<string, number>();
       const context = await pages.browser.newContext();
@@ -67,7 +67,7 @@ describe('the first page', () => {
     });
   });
 
-  test('has every chunk compressed beside it', () => {
+  test('has precompressed .gz and .br files for every chunk of 1 KiB or more', () => {
     const names = readdirSync(join(pages.dist, 'assets'));
     const missing = names.filter(
       (name) =>
@@ -86,7 +86,7 @@ describe('with 1,000 guests', () => {
     '/node/pve1/summary',
     '/qemu/100/hardware',
     '/qemu/100/summary',
-  ])('nothing jumps on %s', async (path) => {
+  ])('keeps the layout shift below the limit on %s', async (path) => {
     await withServer(1000, async (server) => {
       const { page, shift } = await open(server, path);
       await page.waitForTimeout(1_500);
@@ -96,7 +96,7 @@ describe('with 1,000 guests', () => {
     });
   });
 
-  test('nothing jumps on a phone', async () => {
+  test('keeps the layout shift below the limit on a phone', async () => {
     await withServer(1000, async (server) => {
       const { page, shift } = await open(server, '/datacenter/search', phone);
       await page.waitForTimeout(1_500);
@@ -108,7 +108,7 @@ describe('with 1,000 guests', () => {
 });
 
 // Pages that also exist on a single node are covered by test/browser/pages.test.ts.
-test.each(['ha', 'replication'])('the tables of %s have room on a phone', async (tab) => {
+test.each(['ha', 'replication'])('the tables of the %s page fit on a phone', async (tab) => {
   await withServer(20, async (server) => {
     const { page } = await open(server, `/datacenter/${tab}`, phone);
     await page.locator('.ry-table tbody tr').first().waitFor();
@@ -129,7 +129,7 @@ const controlHeights = (page: Page) =>
     return [...new Set(heights.filter((height) => height > 0))];
   });
 
-test('buttons and fields have one height', async () => {
+test('all buttons and fields have the same height', async () => {
   await withServer(20, async (server) => {
     for (const path of ['/datacenter/search', '/datacenter/users', '/create/vm', '/qemu/100/summary']) {
       const { page } = await open(server, path);
@@ -150,10 +150,10 @@ async function showCluster(page: Page, rows: readonly object[]): Promise<void> {
   await page.reload();
 }
 
-describe('a cluster', () => {
+describe('cluster', () => {
   const pve1 = { id: 'node/pve1', type: 'node', name: 'pve1', ip: '192.0.2.1', local: 1, online: 1 };
 
-  test('gives a text with which a new node joins', async () => {
+  test('shows join information that a new node can use to join', async () => {
     await withServer(20, async (server) => {
       const { page } = await open(server, '/datacenter/cluster');
       await page.getByRole('button', { name: 'Join information' }).click();
@@ -187,7 +187,7 @@ describe('a cluster', () => {
     });
   });
 
-  test('says on every page when it has no quorum, and which nodes are missing', async () => {
+  test('shows a banner that lists the offline nodes when quorum is lost', async () => {
     await withServer(20, async (server) => {
       const { page } = await open(server, '/qemu/101/summary');
       const banner = page.getByRole('status').filter({ hasText: 'no quorum' });
@@ -202,7 +202,7 @@ describe('a cluster', () => {
   });
 });
 
-test('a plan that balances the load is confirmed, carried out, and then empty', async () => {
+test('a load balancing plan runs after confirmation and is empty afterward', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/ha');
     await page.getByRole('button', { name: 'Migrate these guests' }).click();
@@ -227,7 +227,7 @@ test('a plan that balances the load is confirmed, carried out, and then empty', 
   });
 });
 
-describe('a message of a failure', () => {
+describe('error toast', () => {
   /** Opens a tab of a stopped guest and triggers a start that the server rejects. */
   async function failStart(server: MockServer, tab: string, ready: string) {
     const { page } = await open(server, `/qemu/105/${tab}`);
@@ -243,7 +243,7 @@ describe('a message of a failure', () => {
     return { page, box };
   }
 
-  test('is small, lies below dialogs, and stays in the task bar', async () => {
+  test('is compact, appears behind dialogs, and remains listed in the task bar', async () => {
     await withServer(20, async (server) => {
       const { page, box } = await failStart(server, 'summary', '.ry-page-actions');
       expect(box?.width).toBeLessThanOrEqual(380);
@@ -266,8 +266,8 @@ describe('a message of a failure', () => {
   });
 });
 
-describe('several tabs', () => {
-  test('share one event stream, and another tab takes it over when its owner is closed', async () => {
+describe('multiple browser tabs', () => {
+  test('share one event stream, which another tab takes over when its owner closes', async () => {
     await withServer(20, async (server) => {
       const { page: first } = await open(server, '/qemu/101/summary');
       await expect.poll(() => server.data.listeners()).toBe(1);
@@ -307,7 +307,7 @@ describe('several tabs', () => {
     });
   });
 
-  test('take the stream from a tab that hangs', async () => {
+  test('take over the event stream from an unresponsive tab', async () => {
     await withServer(20, async (server) => {
       const { page: first } = await open(server, '/qemu/101/summary');
       await expect.poll(() => server.data.listeners()).toBe(1);
@@ -339,7 +339,7 @@ describe('several tabs', () => {
 });
 
 describe('with 10,000 guests', () => {
-  test('tree and table keep only what is seen in the page, and follow the keyboard and live events', async () => {
+  test('tree and table render only visible rows and respond to the keyboard and live events', async () => {
     await withServer(10_000, async (server) => {
       const { page } = await open(server, '/datacenter/search');
       const tree = page.getByRole('tree');

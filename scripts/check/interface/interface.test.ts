@@ -15,7 +15,7 @@ const old = JSON.parse(
   readFileSync(inProject('scripts', 'data', 'interface-01b17fb.json'), 'utf8'),
 ) as InterfacePicture;
 
-test('what was written for release 01b17fb keeps working', () => {
+test('the interface has no breaking changes since release 01b17fb', () => {
   expect(breakingChanges(old, currentInterface()).filter((line) => !(line in corrections))).toEqual([]);
 });
 
@@ -26,12 +26,12 @@ test.each([
   ],
   [downOptions, ['--data', 'D', '--guests', '--timeout', '5']],
   [statusOptions, ['--data', 'D', '--output-format', 'json']],
-])('./ryokan takes the options of that release (%#)', (options, args) => {
+])('./ryokan accepts the options of release 01b17fb (%#)', (options, args) => {
   const given = args.filter((word) => word.startsWith('--')).map((word) => word.slice(2));
   expect(Object.keys(options(args)).sort()).toEqual(given.sort());
 });
 
-describe('a change that breaks a program is found', () => {
+describe('breakingChanges', () => {
   const method = (params: TProperties, returns: TProperties = {}): Method => ({
     id: 'x',
     verb: 'PUT',
@@ -56,11 +56,11 @@ describe('a change that breaks a program is found', () => {
     [{ a: Text() }, { a: Text({ format: 'pve-node' }) }, ['a has the format pve-node now']],
     [{ a: Text({ default: 'x' }) }, { a: Text({ default: 'y' }) }, ['a has the default "y" now, not "x"']],
     [{ a: Integer({ minimum: 2 }) }, { a: Integer({ minimum: 1 }), b: Optional(Text()) }, []],
-  ])('%#', (before, after, found) => {
+  ])('reports only breaking parameter changes (case %#)', (before, after, found) => {
     expect(changes(before, after)).toEqual(found.map((line) => `PUT /x: ${line}`));
   });
 
-  test('in a result, an operation, a command', () => {
+  test('reports breaking changes in results, operations and commands', () => {
     const command = (words: string, options: Command['spec']['params'], aliases: string[] = []): Command => ({
       spec: { words, args: [], params: options, required: [] },
       aliases,

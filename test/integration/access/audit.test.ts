@@ -45,7 +45,7 @@ async function wholeLog(): Promise<string> {
   return (await Promise.all(texts)).join('');
 }
 
-test('who did what, from where, with which result', async () => {
+test('records the user, action, source address and result of a request', async () => {
   expect(await newest({ path: '/access/users' })).toMatchObject({
     user: 'admin@pve',
     from: '127.0.0.1',
@@ -76,7 +76,7 @@ test('who did what, from where, with which result', async () => {
   expect(await newest()).toMatchObject({ user: 'root@pam' });
 });
 
-test('refused logins say why, and not who might be meant', async () => {
+test('records why a login failed, but not passwords or unknown user names', async () => {
   await expect(logIn(node.url, 'ann@pve', 'a wrong password')).rejects.toMatchObject({ status: 401 });
   expect(await newest({ user: 'ann@pve' })).toMatchObject({ result: 'refused', reason: 'wrong password' });
   await expect(logIn(node.url, 'this is my password', 'x')).rejects.toThrow();
@@ -85,19 +85,19 @@ test('refused logins say why, and not who might be meant', async () => {
   expect(await wholeLog()).not.toContain(await node.adminPassword());
 });
 
-test('it is for auditors only', async () => {
+test('denies access to users without audit permission', async () => {
   for (const path of ['/cluster/audit', '/cluster/audit/verify', '/cluster/audit/export'])
     await expect(ann.get(path), path).rejects.toMatchObject({ status: 403 });
 });
 
-test('it is exported as JSON lines', async () => {
+test('exports the log as JSON lines', async () => {
   const answer = await admin.answer('GET', '/cluster/audit/export', { user: 'ann@pve' });
   expect(answer.headers['content-disposition']).toContain('.jsonl');
   const lines = answer.body.toString().trim().split('\n');
   expect(lines.map((line) => (JSON.parse(line) as Row).user)).toEqual(lines.map(() => 'ann@pve'));
 });
 
-test('the chain goes on over a restart, and shows a record that somebody has changed', async () => {
+test('continues the hash chain across a restart and detects a modified record', async () => {
   await node.down();
   await node.up();
   expect(await admin.get('/cluster/audit/verify')).toMatchObject({ ok: 1, first: 1, problems: [] });

@@ -45,7 +45,7 @@ const clones = async (params: Parameters = {}) => {
   await grant('/vms/501', 'PVEVMAdmin');
 };
 
-test('space on the storage of the new disks', async () => {
+test('cloning requires Datastore.AllocateSpace on the storage of the new disks', async () => {
   expect(await refusal(qemu(500, '/clone'), { newid: 501 })).toMatch(
     /storage\/local, Datastore.AllocateSpace/,
   );
@@ -53,7 +53,7 @@ test('space on the storage of the new disks', async () => {
   await clones();
 });
 
-test('another VMID only by a pool that the caller may fill', async () => {
+test('cloning to another VMID requires permission on the target pool', async () => {
   expect(await refusal(qemu(500, '/clone'), { newid: 600 })).toBe('Permission check failed');
   const params = { newid: 600, pool: 'team' };
   expect(await refusal(qemu(500, '/clone'), params)).toBe('Permission check failed');
@@ -62,7 +62,7 @@ test('another VMID only by a pool that the caller may fill', async () => {
   expect(answer.reason).toBe("pool 'team' does not exist");
 });
 
-test('bridges and mapped devices of what is cloned: of now, or of the snapshot', async () => {
+test('cloning requires access to the bridges and mapped devices of the source config or snapshot', async () => {
   await node.cli('qm', 'set', '500', '--net0', 'virtio,bridge=vmbr7');
   expect(await refusal(qemu(500, '/clone'), { newid: 501 })).toMatch(/localnetwork\/vmbr7, SDN.Use/);
   await admin.run('POST', qemu(500, '/snapshot'), { snapname: 'bridged' });
@@ -76,7 +76,7 @@ test('bridges and mapped devices of what is cloned: of now, or of the snapshot',
   await admin.run('DELETE', qemu(500, '/snapshot/bridged'));
 });
 
-test("a device of the node itself, and the node's own drive", async () => {
+test("cloning requires root for a host USB device and Sys.Console for the host's CD drive", async () => {
   await node.cli('qm', 'set', '500', '--delete', 'usb0', '--usb1', 'host=1234:5678');
   const answer = await admin.answer('POST', qemu(500, '/clone'), { newid: 501 });
   expect(`${answer.status} ${answer.reason}`).toMatch(/^403 only root can set 'usb1'/);
@@ -85,7 +85,7 @@ test("a device of the node itself, and the node's own drive", async () => {
   await node.cli('qm', 'set', '500', '--delete', 'ide2');
 });
 
-test('giving a disk away: the other guest and the storage too', async () => {
+test('reassigning a disk requires permissions on the target guest and the storage', async () => {
   const params = { disk: 'scsi0', 'target-vmid': 502 };
   expect(await refusal(qemu(500, '/move_disk'), params)).toMatch(/vms\/502, VM.Config.Disk/);
   await grant('/vms/502', 'PVEVMAdmin');
@@ -95,7 +95,7 @@ test('giving a disk away: the other guest and the storage too', async () => {
   await user.run('POST', qemu(500, '/move_disk'), params);
 });
 
-test('snippets for cloud-init, which can hold passwords, are named by whoever may read them', async () => {
+test('setting a cloud-init snippet requires permission to read it', async () => {
   const folder = join(node.dataDir, 'storage/snippets');
   await mkdir(folder, { recursive: true });
   await writeFile(join(folder, 'web.yaml'), '#cloud-config\n');
@@ -108,7 +108,7 @@ test('snippets for cloud-init, which can hold passwords, are named by whoever ma
   await user.call('PUT', qemu(502, '/config'), { cicustom: 'vendor=local:snippets/web.yaml' });
 });
 
-test('a look at the storages: on the guest, or on all of them', async () => {
+test('rescanning disks requires VM.Config.Disk on the given guest or on all guests', async () => {
   expect(await refusal(`${node.path}/qemu/rescan`, {})).toMatch(/\/vms, VM.Config.Disk/);
   await user.run('POST', `${node.path}/qemu/rescan`, { vmid: 502 });
 });

@@ -51,7 +51,7 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
     await rm(folder, { recursive: true, force: true });
   });
 
-  it('lets in with the right password', async () => {
+  it('accepts the correct password', async () => {
     expect(await checkPamPassword(account, password, remote)).toEqual({ ok: true });
     const login = await access.login(
       { username: account, realm: 'pam', password: password },
@@ -61,7 +61,7 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
     expect(access.authenticate({ ticket: login.ticket }, false).user).toBe(`${account}@pam`);
   });
 
-  it('keeps out with a wrong password, and says why in the log only', async () => {
+  it('rejects a wrong password without telling the client the reason', async () => {
     expect(await checkPamPassword(account, 'wrong', remote)).toEqual({
       ok: false,
       refusal: 'Authentication failure',
@@ -74,11 +74,11 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
     });
   });
 
-  it('keeps out accounts that do not exist', async () => {
+  it('rejects an account that does not exist', async () => {
     expect(await checkPamPassword('ryknobody', password, remote)).toMatchObject({ ok: false });
   });
 
-  it('keeps out an account of the host that is no user here', async () => {
+  it('rejects a host account that has no matching Ryokan user', async () => {
     const other = new MemoryStore();
     await initializeAccess(other, dataPaths(folder));
     const service = createAccessService({
@@ -92,7 +92,7 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
     service.close();
   });
 
-  it('keeps out locked, expired and overdue accounts with the right password', async () => {
+  it('rejects locked and expired accounts and expired passwords, even if the password is correct', async () => {
     host('/usr/sbin/usermod', '-L', account);
     expect(await checkPamPassword(account, password, remote)).toMatchObject({ ok: false });
     host('/usr/sbin/usermod', '-U', account);
@@ -109,7 +109,7 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
   });
 
   it.each(['', '-v', '--help', 'a b', 'root\nx', '../root', 'x'.repeat(33), 'röot', 'root;id', '0'])(
-    'does not even ask for the name %j',
+    'rejects the name %j without calling PAM',
     async (name) => {
       expect(await checkPamPassword(name, password, remote)).toEqual({
         ok: false,
@@ -120,7 +120,7 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
   );
 
   it.each(['', 'two\nlines', 'nul\0', 'x'.repeat(512)])(
-    'does not even ask for the password %j',
+    'rejects the password %j without calling PAM',
     async (given) => {
       expect(await checkPamPassword(account, given, remote)).toMatchObject({
         refusal: 'no possible password of a host account',
@@ -129,7 +129,7 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
     },
   );
 
-  it('does not let a second line of a password change another account', async () => {
+  it('rejects a password whose second line would change another account', async () => {
     await expect(setPamPassword(account, 'fine\nroot:owned')).rejects.toThrow('one line');
   });
 

@@ -59,8 +59,8 @@ const logIn = async (person: string) => {
 };
 const config = () => readUserConfig(store);
 
-describe('a login by OpenID', () => {
-  it('asks with code flow, PKCE, state, nonce and what the realm says', async () => {
+describe('OpenID login', () => {
+  it('requests the code flow with PKCE, state, nonce and the options of the realm', async () => {
     await addRealm({ scopes: 'email', prompt: 'login', 'acr-values': 'urn:a' });
     const { searchParams: asked } = new URL(await logins.begin('sso', home));
     expect(Object.fromEntries(asked)).toMatchObject({
@@ -76,19 +76,19 @@ describe('a login by OpenID', () => {
     });
   });
 
-  it('lets in a user of that name', async () => {
+  it('logs in an existing user with a matching name', async () => {
     await addRealm();
     await createUser(store, 'ann@sso', {}, 'test');
     expect(await logIn('ann')).toEqual({ user: 'ann@sso', warnings: [] });
   });
 
-  it('refuses who is no user, and says so', async () => {
+  it('rejects an unknown user without creating an account', async () => {
     await addRealm();
     await expect(logIn('eve')).rejects.toMatchObject({ code: 'forbidden' });
     expect(config().users.has('eve@sso')).toBe(false);
   });
 
-  it('takes the claim that the realm names, from the token or by asking the provider', async () => {
+  it('reads the username claim from the userinfo endpoint unless query-userinfo is off', async () => {
     await addRealm({ 'username-claim': 'username', autocreate: true });
     provider.accounts.set('4711', { preferred_username: 'ann', email: 'ann@ryokan.test', given_name: 'Ann' });
     expect((await logIn('4711')).user).toBe('ann@sso');
@@ -101,7 +101,7 @@ describe('a login by OpenID', () => {
     await expect(logIn('4711')).rejects.toThrow("does not give the claim 'preferred_username'");
   });
 
-  it('never by an email address that nobody has verified', async () => {
+  it('rejects an unverified email address as the username', async () => {
     await addRealm({ 'username-claim': 'email', autocreate: true });
     provider.accounts.set('1', { email: 'boss@ryokan.test', email_verified: false });
     provider.accounts.set('2', { email: 'ann@ryokan.test', email_verified: true });
@@ -109,7 +109,7 @@ describe('a login by OpenID', () => {
     expect((await logIn('2')).user).toBe('ann@ryokan.test@sso');
   });
 
-  it('works with a provider that takes the key in the body only', async () => {
+  it('works with a provider that supports only client_secret_post', async () => {
     const other = await startOpenIdProvider(join(folder, 'post'), [home], {
       authMethod: 'client_secret_post',
     });
@@ -125,7 +125,7 @@ describe('a login by OpenID', () => {
 });
 
 describe('self-registration', () => {
-  it('makes users without rights, up to a limit', async () => {
+  it('creates users without permissions, up to autocreate-limit', async () => {
     await addRealm({ autocreate: true, 'autocreate-limit': 1 });
     await logIn('ann');
     expect([...config().acl.values()]).toEqual([]);
@@ -134,7 +134,7 @@ describe('self-registration', () => {
   });
 
   it.each(['a:b', 'root@pam,x', '@admins', 'x!token', 'a b', 'x'.repeat(80), 'a\u202eb'])(
-    'refuses the name %j',
+    'rejects the username %j',
     async (name) => {
       await addRealm({ autocreate: true, 'username-claim': 'username' });
       provider.accounts.set('x', { preferred_username: name });
@@ -149,7 +149,7 @@ describe('groups', () => {
     provider.accounts.set('ann', { roles: ['staff', 'new', 'b/d'], realm_access: { roles: ['staff'] } }),
   );
 
-  it('come from a claim, those that exist', async () => {
+  it('adds the user to the claimed groups that exist and warns about the others', async () => {
     await addRealm({ autocreate: true, 'groups-claim': 'roles' });
     await createGroup(store, 'staff-sso', '', 'test');
     await createGroup(store, 'staff', '', 'test');
@@ -159,7 +159,7 @@ describe('groups', () => {
     expect(warnings).toEqual([expect.stringContaining("'new-sso'"), expect.stringContaining("'b/d'")]);
   });
 
-  it('are made and left as the realm says, also from a claim inside a claim', async () => {
+  it('creates groups and overwrites memberships when configured, including from a nested claim', async () => {
     const all = { autocreate: true, 'groups-autocreate': true, 'groups-overwrite': true };
     await addRealm({ ...all, 'groups-claim': 'roles' });
     await logIn('ann');
@@ -174,10 +174,10 @@ describe('groups', () => {
   });
 });
 
-describe('what is refused', () => {
+describe('login validation', () => {
   beforeEach(() => addRealm({ autocreate: true }));
 
-  it('a state that is unknown, used, too old or from elsewhere', async () => {
+  it('rejects a state that is unknown, reused, expired or from another login', async () => {
     const refusal = { code: 'unauthenticated' };
     await expect(logins.complete('x', 'y', home)).rejects.toMatchObject(refusal);
     const first = await answerFor('ann');
@@ -199,13 +199,13 @@ describe('what is refused', () => {
     ['another nonce', (claims) => ({ ...claims, nonce: 'x' })],
     ['no nonce', ({ nonce: _, ...claims }) => claims],
     ['that has expired', (claims) => ({ ...claims, exp: 1 })],
-  ])('a token with %s', async (_, tamper) => {
+  ])('rejects an invalid token: %s', async (_, tamper) => {
     provider.tamper = tamper;
     await expect(logIn('ann')).rejects.toMatchObject({ code: 'unauthenticated' });
     expect(config().users.has('ann@sso')).toBe(false);
   });
 
-  it('but not an audience that the realm allows', async () => {
+  it('accepts an additional audience that the realm allows', async () => {
     await changeRealm(store, 'sso', { values: { audiences: 'somebody other' }, remove: [] }, 'test').catch(
       () => {},
     );
@@ -214,14 +214,14 @@ describe('what is refused', () => {
     expect((await logIn('ann')).user).toBe('ann@sso');
   });
 
-  it('a provider that whoever entered the realm may not send the node to', async () => {
+  it('rejects a provider address that the user who configured the realm may not connect to', async () => {
     // Simulates a host name that resolved to a permitted address when the realm was configured.
     const values = { 'issuer-url': `${provider.issuer}/` };
     await changeRealm(store, 'sso', { values, remove: [], reach: 'network' }, 'test');
     await expect(logins.begin('sso', home)).rejects.toMatchObject({ code: 'forbidden' });
   });
 
-  it('addresses that codes must not go to', async () => {
+  it('rejects unsafe redirect URLs', async () => {
     for (const url of [
       'http://ryokan.test',
       'javascript:alert(1)',
@@ -235,13 +235,13 @@ describe('what is refused', () => {
   });
 });
 
-describe('bad days say what to do', () => {
+describe('provider errors', () => {
   it.each<[string, () => RealmValues, RegExp]>([
     ['nobody listens', () => ({ 'issuer-url': 'https://127.0.0.1:1' }), /whether the provider is running/],
     ['an authority unknown', () => ({ capath: '/etc/ssl/certs' }), /Set capath/],
     ['no provider', () => ({ 'issuer-url': `${provider.issuer}/nowhere` }), /Check issuer-url/],
     ['no address', () => ({ 'issuer-url': 'ldap://x' }), /must be the https/],
-  ])('%s', async (_, values, text) => {
+  ])('explains how to fix the error: %s', async (_, values, text) => {
     await addRealm(values());
     await expect(logins.begin('sso', home)).rejects.toThrow(text);
   });
@@ -262,18 +262,18 @@ describe('bad days say what to do', () => {
     }
   };
 
-  it('a redirect to somewhere inside', () =>
+  it('rejects a redirect to an internal address without exposing the response body', () =>
     badServer(
       (_, answer) => answer.writeHead(302, { location: 'http://127.0.0.1:1/' }).end('TOP SECRET'),
       /redirect/,
     ));
-  it('an answer without end', () =>
+  it('rejects an endless response without exposing its body', () =>
     badServer((_, answer) => {
       const more = () =>
         void (answer.write('TOP SECRET'.repeat(10_000)) ? setImmediate(more) : answer.once('drain', more));
       more();
     }, /longer than/));
-  it('another service altogether', () =>
+  it('rejects a service that is not an OpenID provider without exposing the response body', () =>
     badServer(
       (_, answer) => answer.writeHead(200, { 'content-type': 'text/plain' }).end('TOP SECRET'),
       /Check issuer-url/,

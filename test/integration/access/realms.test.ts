@@ -57,7 +57,7 @@ const crowd = Array.from({ length: 1200 }, (_, i) => `worker${i}`);
 const hostile = ['comma,name', 'co:lon', '*', 'a)(uid=*', '@staff', 'token!x'];
 const remote = '192.0.2.7';
 
-describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason})` : ''}`, () => {
+describe.skipIf(slapdReason !== '')(`directory realms${slapdReason ? ' (${slapdReason})' : ''}`, () => {
   let server: DirectoryServer;
   let folder: string;
   let store: MemoryStore;
@@ -110,18 +110,18 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
     syncRealm(store, storedDirectory(store, 'corp'), optionsOf(request), 'test');
   const config = () => readUserConfig(store);
 
-  describe('logins', () => {
+  describe('login', () => {
     const check = (values: RealmValues, name = 'ann', password = `${name}-password`) =>
       checkDirectoryPassword(drafted(values), name, password);
 
-    it.each(['ldap', 'ldaps', 'ldap+starttls'])('by %s', async (mode) => {
+    it.each(['ldap', 'ldaps', 'ldap+starttls'])('checks the password over %s', async (mode) => {
       const values =
         mode === 'ldap' ? ldap() : tls({ mode, ...(mode === 'ldaps' ? {} : { port: server.port }) });
       expect(await check(values)).toEqual({ ok: true });
       expect(await check(values, 'ann', 'wrong')).toEqual({ ok: false, refusal: 'wrong password' });
     });
 
-    it('as nobody when there is no bind_dn, with TLS of one version, and with the old form of ldaps', async () => {
+    it('supports anonymous bind, a fixed TLS version and the legacy secure option', async () => {
       const { bind_dn: _, ...anonymous } = ldap();
       expect(await check(anonymous)).toEqual({ ok: true });
       expect(await check(tls({ sslversion: 'tlsv1_3' }))).toEqual({ ok: true });
@@ -129,13 +129,13 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect(await check(old)).toEqual({ ok: true });
     });
 
-    it('never with an empty password, which a directory takes for nobody', async () => {
+    it('rejects an empty password, which LDAP treats as an anonymous bind, and NUL bytes', async () => {
       for (const password of ['', '\0', 'ann-password\0']) {
         expect(await check(ldap(), 'ann', password)).toEqual({ ok: false, refusal: 'no possible password' });
       }
     });
 
-    it('with names that are filters, DNs and nothing at all', async () => {
+    it('treats usernames literally, even if they look like filters or DNs or are empty', async () => {
       for (const name of ['*', 'a)(uid=*', 'comma,name']) {
         expect(await check(ldap(), name)).toEqual({ ok: true });
         expect(await check(ldap(), name, 'ann-password')).toMatchObject({ ok: false });
@@ -145,13 +145,13 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       }
     });
 
-    it('refuses a name that several entries have', async () => {
+    it('rejects a username that matches several entries', async () => {
       expect(await check(ldap({ user_attr: 'objectClass' }), 'inetOrgPerson', 'x')).toMatchObject({
         refusal: expect.stringContaining('several entries'),
       });
     });
 
-    it('only where whoever entered the realm may send the node, whatever a name leads to by now', async () => {
+    it('connects only to addresses allowed for the user who configured the realm, even after DNS changes', async () => {
       const logInHere = () => checkStoredDirectory(store, requireRealm(store, 'corp'), 'ann', 'ann-password');
       const refused = {
         cause: {
@@ -182,14 +182,14 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect(await logInHere()).toEqual({ ok: true });
     });
 
-    it('asks the second server when the first does not answer', async () => {
+    it('falls back to the second server when the first is unreachable', async () => {
       expect(await check(ldap({ server1: '127.0.0.2', server2: '127.0.0.1' }))).toEqual({ ok: true });
       // Both servers are also tried with TLS. The certificate is issued for 127.0.0.1.
       const error = check(tls({ server1: '127.0.0.2', server2: '127.0.0.3' }));
       await expect(error).rejects.toThrow(/127\.0\.0\.2.* refuses connections.*; .*127\.0\.0\.3.* refuses/);
     });
 
-    it('binds to an Active Directory as name@domain, without a search', async () => {
+    it('binds to Active Directory as name@domain without a search', async () => {
       const settings = directorySettings(
         draftRealm('ads', 'ad', { server1: '127.0.0.1', port: server.port, domain: 'ryokan.test' }),
         undefined,
@@ -203,7 +203,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect(await checkDirectoryPassword(settings, dn, '')).toMatchObject({ ok: false });
     });
 
-    it('end to end need a user here, who is enabled', async () => {
+    it('requires an existing, enabled user for an end-to-end login', async () => {
       await addRealm();
       const login = (name: string, password = `${name}-password`) =>
         access.login({ username: name, realm: 'corp', password: password }, { remote, agent: '' });
@@ -219,7 +219,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect(() => access.authenticate({ ticket }, false)).toThrow('user is disabled');
     });
 
-    it('find the user in any case where the realm says so', async () => {
+    it('matches the username case-insensitively when configured, unless it is ambiguous', async () => {
       await addRealm(ldap({ 'case-sensitive': false }));
       await createUser(store, 'Cyd@corp', {}, 'test');
       expect(
@@ -236,7 +236,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       ).rejects.toThrow('authentication failure');
     });
 
-    it('tell a person at the login nothing about the directory', async () => {
+    it('does not reveal directory details in a login error', async () => {
       await addRealm(ldap({ port: 1 }));
       await createUser(store, 'ann@corp', {}, 'test');
       const error: unknown = await access
@@ -247,7 +247,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
     });
   });
 
-  describe('bad days say what to do', () => {
+  describe('directory errors', () => {
     it.each<[string, () => RealmValues, string, RegExp]>([
       [
         'nobody listens',
@@ -275,13 +275,13 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       ['no bind password', () => ldap(), '', /no password for it/],
       ['wrong base', () => ldap({ base_dn: 'dc=nobody' }), secret, /Check base_dn/],
       ['no DN', () => ldap({ base_dn: 'nonsense' }), secret, /Check base_dn/],
-    ])('%s', async (_what, values, password, text) => {
+    ])('reports the result of the connection check: %s', async (_what, values, password, text) => {
       const attempt = checkDirectory(drafted(values(), password));
       if (text.source === '^$') await expect(attempt).resolves.toBeUndefined();
       else await expect(attempt).rejects.toThrow(text);
     });
 
-    it('a server that accepts and does not answer', async () => {
+    it('times out when the server accepts the connection but does not respond', async () => {
       server.pause();
       try {
         const started = performance.now();
@@ -292,7 +292,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       }
     });
 
-    it('a file that is no certificate', async () => {
+    it('rejects a capath file that is not a certificate without revealing its content', async () => {
       const file = join(folder, 'passwd');
       await writeFile(file, 'root:x:0:0\n');
       const error: unknown = await checkDirectory(drafted(tls({ capath: file }))).catch(
@@ -303,11 +303,11 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
     });
   });
 
-  describe('syncs', { timeout: 60_000 }, () => {
+  describe('sync', { timeout: 60_000 }, () => {
     const attributes = { sync_attributes: 'email=mail,firstname=givenName,lastname=sn' };
     const people = { base_dn: users, group_dn: groups };
 
-    it('take over users and groups, page by page', async () => {
+    it('imports users and groups using paged searches', async () => {
       await addRealm(ldap({ ...people, ...attributes }));
       const result = await sync();
       expect(result).toMatchObject({ users: 1204 + hostile.length, groups: 3 });
@@ -330,7 +330,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect((await sync()).changes).toEqual([]);
     });
 
-    it('preview without a change', async () => {
+    it('previews a sync without changing user.cfg', async () => {
       await addRealm(ldap({ ...people, filter: 'uid=a*' }));
       const before = store.get('user.cfg')?.text;
       const preview = await previewSync(store, storedDirectory(store, 'corp'), optionsOf({}));
@@ -344,7 +344,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect(store.get('user.cfg')?.text).toBe(before);
     });
 
-    it('take part of it: scope, disabled at first, defaults of the realm', async () => {
+    it("applies the realm's default scope and enable-new options unless overridden", async () => {
       const few = { ...people, filter: '(|(uid=ann)(uid=bob))' };
       await addRealm(ldap({ ...few, 'sync-defaults-options': 'scope=users,enable-new=0' }));
       await sync();
@@ -354,7 +354,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       expect(config().groups.get('staff-corp')?.users).toEqual(new Set(['ann@corp', 'bob@corp']));
     });
 
-    it('remove what has vanished as far as they are told', async () => {
+    it('removes vanished ACLs, properties and entries only as remove-vanished specifies', async () => {
       await addRealm(ldap({ ...people, ...attributes, filter: '(|(uid=ann)(uid=temp*))' }));
       await server.change(async (client) => {
         const entry = { objectClass: 'inetOrgPerson', cn: 'x', sn: 'x', mail: 'temp@ryokan.test' };
@@ -402,7 +402,7 @@ describe.skipIf(slapdReason !== '')(`directories${slapdReason ? ` (${slapdReason
       await server.change((client) => client.del(userDn('temp2')));
     });
 
-    it('lose nothing when the directory is empty, cut short or away', async () => {
+    it('removes nothing when the directory is empty, returns partial results or is unreachable', async () => {
       await addRealm(ldap({ ...people, filter: '(uid=ann)' }));
       await sync();
       const before = store.get('user.cfg')?.text;

@@ -60,7 +60,7 @@ const freshCode = () => key.generate({ timestamp: Date.now() + 30_000 * steps++ 
 
 let recovery: string[];
 
-test('a user adds TOTP and recovery keys, with the own password', async () => {
+test('lets a user add TOTP and recovery keys after confirming their password', async () => {
   const ann = sessionOf(await firstStep());
   const totp = { type: 'totp', totp: key.toString(), value: freshCode(), description: 'phone' };
   await expect(ann.call('POST', '/access/tfa/ann@pve', totp)).rejects.toMatchObject({
@@ -98,7 +98,7 @@ test('a user adds TOTP and recovery keys, with the own password', async () => {
   });
 });
 
-test('an API token cannot touch them', async () => {
+test('does not let an API token change second factors', async () => {
   const { value } = await admin.call<{ value: string }>('POST', '/access/users/ann@pve/token/ci', {
     privsep: 0,
   });
@@ -109,7 +109,7 @@ test('an API token cannot touch them', async () => {
   ).rejects.toMatchObject({ status: 403 });
 });
 
-test('the login has two steps', async () => {
+test('requires a second login step and accepts each code only once', async () => {
   const first = await firstStep();
   expect(first).toMatchObject({ username: 'ann@pve', NeedTFA: 1 });
   expect(first.cap).toBeUndefined();
@@ -126,7 +126,7 @@ test('the login has two steps', async () => {
   expect(questionIn((await firstStep()).ticket).recovery).not.toContain(3);
 });
 
-test('too many wrong codes lock TOTP; root unlocks it on the command line', async () => {
+test('locks TOTP after too many wrong codes and lets root unlock it with pveum', async () => {
   const { ticket } = await firstStep();
   for (let i = 0; i < 8; i++)
     await expect(secondStep(ticket, 'totp:000000')).rejects.toMatchObject({ status: 401 });
@@ -138,7 +138,7 @@ test('too many wrong codes lock TOTP; root unlocks it on the command line', asyn
   expect(factors).not.toHaveProperty('totp-locked');
 }, 120_000);
 
-test('sessions are listed with where they come from, and end at once', async () => {
+test('lists sessions with their origin and revokes them immediately', async () => {
   const { ticket } = await firstStep();
   const ann = sessionOf(await secondStep(ticket, `recovery:${recovery[0]}`));
   const other = sessionOf(await secondStep((await firstStep()).ticket, `recovery:${recovery[1]}`));
@@ -158,7 +158,7 @@ test('sessions are listed with where they come from, and end at once', async () 
   expect(new Set(all.map(({ userid }) => userid))).toContain('admin@pve');
 }, 60_000);
 
-test('a new password and a restart: the one ends sessions, the other keeps them', async () => {
+test('keeps sessions across a restart and ends them on a password change', async () => {
   await admin.call('POST', '/access/users', { userid: 'bob@pve', password: 'a first password' });
   const bob = await logIn(node.url, 'bob@pve', 'a first password');
   const carl = await logIn(node.url, 'bob@pve', 'a first password');
@@ -181,7 +181,7 @@ test('a new password and a restart: the one ends sessions, the other keeps them'
   expect(stdout).toContain('admin@pve');
 }, 120_000);
 
-describe('a page that asks for its login in a cookie', () => {
+describe('cookie sessions', () => {
   const asPage = { 'Ryokan-Session': 'cookie' };
   const flags = 'Path=/; Secure; HttpOnly; SameSite=Strict';
   const cleared = `PVEAuthCookie=; ${flags}; Max-Age=0`;
@@ -200,7 +200,7 @@ describe('a page that asks for its login in a cookie', () => {
     await admin.call('POST', '/access/users', { userid, password });
   });
 
-  test('gets the ticket there and nowhere else; who does not ask gets what clients know', async () => {
+  test('returns the ticket only in the cookie when requested, and in the body otherwise', async () => {
     const page = await visitor(asPage).answer('POST', '/access/ticket', carl);
     expect(cookiesOf(page)).toEqual([expect.stringMatching(/^PVEAuthCookie=PVE%3Acarl%40pve%3A[\w%]+; /)]);
     expect(cookiesOf(page)[0]?.split('; ').slice(1).join('; ')).toBe(flags);
@@ -215,7 +215,7 @@ describe('a page that asks for its login in a cookie', () => {
     }
   });
 
-  test('gets the question for a second factor in the body, and no cookie for it', async () => {
+  test('returns the TFA challenge in the body and sets the cookie only after the second step', async () => {
     const first = await visitor(asPage).answer('POST', '/access/ticket', { username: 'ann@pve', password });
     expect(cookiesOf(first)).toEqual([]);
     const { NeedTFA, ticket } = jsonOf<Login>(first).data;
@@ -229,7 +229,7 @@ describe('a page that asks for its login in a cookie', () => {
     expect(jsonOf<Login>(second).data.ticket).toBeUndefined();
   });
 
-  test('renews the same session by cookie and CSRF token, not by the cookie alone', async () => {
+  test('renews the session with the cookie and CSRF token, but not with the cookie alone', async () => {
     const begun = await visitor(asPage).answer('POST', '/access/ticket', carl);
     const Cookie = kept(begun);
     const { CSRFPreventionToken } = jsonOf<Login>(begun).data;
@@ -275,7 +275,7 @@ describe('a page that asks for its login in a cookie', () => {
     expect(await session(page)).toBe(before);
   }, 30_000);
 
-  test('is rid of the cookie by logging out, also when the session had ended before', async () => {
+  test('clears the cookie on logout, even if the session has already ended', async () => {
     const begun = await visitor(asPage).answer('POST', '/access/ticket', carl);
     const { CSRFPreventionToken } = jsonOf<Login>(begun).data;
     const page = visitor({ ...asPage, Cookie: kept(begun), CSRFPreventionToken });
@@ -289,7 +289,7 @@ describe('a page that asks for its login in a cookie', () => {
     expect([other?.status, other && cookiesOf(other)]).toEqual([401, []]);
   }, 30_000);
 
-  test('is of this node: the page of another site can neither send the header nor log anybody in by a form', async () => {
+  test('does not let another site send the session header or set the cookie with a form login', async () => {
     const origin = { Origin: 'https://evil.example', 'Sec-Fetch-Site': 'cross-site' };
     const preflight = await anonymous.client.send('/api2/json/access/ticket', {
       method: 'OPTIONS',
@@ -305,7 +305,7 @@ describe('a page that asks for its login in a cookie', () => {
     expect(cookiesOf(byForm)).toEqual([]);
   });
 
-  test('API tokens have no session to renew', async () => {
+  test('rejects session renewal with an API token', async () => {
     const { value } = await admin.call<{ value: string }>('POST', '/access/users/carl@pve/token/page', {});
     const token = visitor({ ...asPage, Authorization: `PVEAPIToken=carl@pve!page=${value}` });
     const answer = await token.answer('PUT', '/access/sessions/current');

@@ -43,8 +43,8 @@ interface Why {
 const why = (userid: string, path: string, privilege: string, session = admin) =>
   session.get<Why>('/access/permissions/why', { userid, path, privilege });
 
-describe('why', () => {
-  test('tells what decides, and what is said is what holds', async () => {
+describe('permission explanations', () => {
+  test('reports the deciding rule, consistent with the permissions that are enforced', async () => {
     expect(await why('ann@pve', '/vms/100', 'VM.Audit')).toMatchObject({
       granted: 1,
       reason: "VM.Audit is granted by role PVEAuditor for group 'ops' on /vms",
@@ -69,7 +69,7 @@ describe('why', () => {
     expect(await status(ann, guest(100))).toBe(200);
   });
 
-  test('is told about oneself; about others to auditors and to those who give out the rights', async () => {
+  test('lets users query their own permissions, and those of others only on paths they administer', async () => {
     expect((await why('ann@pve', '/nodes', 'Sys.Audit', ann)).granted).toBe(0);
     const about = { userid: 'admin@pve', path: '/vms/100', privilege: 'VM.Audit' };
     expect((await ann.answer('GET', '/access/permissions/why', about)).status).toBe(403);
@@ -90,7 +90,7 @@ describe('why', () => {
     );
   });
 
-  test('who names everybody with rights on a path, and by which rule', async () => {
+  test('lists every user with privileges on a path, with the rules that grant them', async () => {
     interface Row {
       readonly userid: string;
       readonly type: string;
@@ -112,7 +112,7 @@ describe('why', () => {
     expect((await why('off@pve', '/vms/100', 'VM.Audit')).obstacle).toBe('user is disabled');
   });
 
-  test('is there on the command line, with a command that helps', async () => {
+  test('pveum why prints a command that grants the missing privilege', async () => {
     const { stdout } = await node.cli('pveum', 'why', 'ann@pve', '/vms/100', 'VM.PowerMgmt');
     expect(stdout).toContain('ann@pve does not have VM.PowerMgmt on /vms/100');
     const command = /pveum acl modify .*/.exec(stdout)?.[0] ?? '';
@@ -127,8 +127,8 @@ describe('why', () => {
   });
 });
 
-describe('tokens', () => {
-  test('get a new secret on request, and the old one ends at once', async () => {
+describe('API tokens', () => {
+  test('invalidates the old secret immediately when a token is regenerated or expires', async () => {
     const path = '/access/users/ann@pve/token/deploy';
     const first = await ann.call<{ value: string }>('POST', path, { privsep: 0, comment: 'deploys' });
     const use = (secret: string) => {
@@ -152,7 +152,7 @@ describe('tokens', () => {
     ]);
   });
 
-  test('may less than their user when told so, never more', async () => {
+  test('limits a privilege-separated token to its own ACLs and the privileges of its user', async () => {
     const path = '/access/users/ann@pve/token/narrow';
     const { value } = await ann.call<{ value: string }>('POST', path, {});
     const token = tokenSession(node.url, `ann@pve!narrow=${value}`);
@@ -168,7 +168,7 @@ describe('tokens', () => {
     expect((await token.answer('PUT', path, { privsep: 0 })).status).toBe(403);
   });
 
-  test('end with their user', async () => {
+  test('rejects a token while its user is disabled and after the user is deleted', async () => {
     await admin.call('POST', '/access/users', { userid: 'cyd@pve', password, groups: 'ops' });
     const { value } = await admin.call<{ value: string }>('POST', '/access/users/cyd@pve/token/t1', {
       privsep: 0,
@@ -187,8 +187,8 @@ describe('tokens', () => {
   });
 });
 
-describe('people who look after some', () => {
-  test('make users in a realm and in their groups, and nothing beyond', async () => {
+describe('delegated administration', () => {
+  test('lets a user admin manage users only in the assigned realm and groups', async () => {
     await admin.call('POST', '/access/groups', { groupid: 'team' });
     await admin.call('POST', '/access/users', { userid: 'lead@pve', password });
     await acl('/access/realm/pve', 'PVEUserAdmin', { users: 'lead@pve' });
@@ -212,7 +212,7 @@ describe('people who look after some', () => {
     expect((await lead.answer('DELETE', '/access/users/new@pve')).status).toBe(200);
   });
 
-  test('hand on what they hold themselves, and no more', async () => {
+  test('lets users grant only the privileges that they hold themselves', async () => {
     await admin.call('POST', '/access/users', { userid: 'owner@pve', password });
     await acl('/vms/101', 'PVEVMAdmin', { users: 'owner@pve' });
     const owner = await logIn(node.url, 'owner@pve', password);

@@ -75,7 +75,7 @@ async function expectNothingLeft(): Promise<void> {
   expect((await config(400)).lock).toBeUndefined();
 }
 
-test('a stopped VM comes back as another one, disk by disk', async () => {
+test('backs up a stopped VM and restores it as a new VM with identical disks', async () => {
   const pace = { ionice: 8, bwlimit: 20_000 };
   await Promise.all([
     backUp({ 'notes-template': '{{guestname}} of {{node}}', protected: 1, ...pace }),
@@ -93,7 +93,7 @@ test('a stopped VM comes back as another one, disk by disk', async () => {
     expect([key, await same(before[key] ?? '', after[key] ?? '')]).toEqual([key, true]);
 });
 
-test('a running VM is backed up as it was at the beginning, while it goes on writing', async () => {
+test('captures the disks of a running VM as of the start of the backup while the VM keeps writing', async () => {
   await admin.run('POST', qemu(400, '/status/start'));
   const before = await admin.run('POST', qemu(400, '/clone'), { newid: 402 }).then(() => config(402));
   const running = backUp({ bwlimit: 20_000 });
@@ -112,7 +112,7 @@ test('a running VM is backed up as it was at the beginning, while it goes on wri
   expect((await nodeNames()).filter((name) => /^(before|moment|scratch)/.test(name))).toEqual([]);
 });
 
-test('a running VM with an I/O thread is backed up by way of copies, which are gone afterwards', async () => {
+test('backs up a running VM with an I/O thread through temporary copies and removes them afterwards', async () => {
   const discs = await mkdtemp('/tmp/ryokan-discs-');
   await chmod(discs, 0o711);
   await node.addStorage({ storage: 'discs', type: 'dir', path: discs, content: 'iso' });

@@ -121,7 +121,7 @@ async function writeHookScript(): Promise<{ volid: string; notes: string }> {
 
 let original: string;
 
-test('an archive of Proxmox VE becomes a container that keeps owners, attributes and capabilities', async () => {
+test('restores a Proxmox VE archive with its owners, extended attributes and capabilities', async () => {
   await writeForeignArchive();
   await expect(restore(350, `local:backup/${foreign}`)).rejects.toThrow(
     "storage 'local-lvm', which does not",
@@ -142,7 +142,7 @@ test('an archive of Proxmox VE becomes a container that keeps owners, attributes
   expect(original).toMatch(/kept\n.*bind-low cap_net_bind_service[+=]ep \[rootid=100000\]/s);
 });
 
-test('a running container is suspended for its backup on a storage without snapshots', async () => {
+test('falls back to suspend mode for a running container on a storage without snapshots', async () => {
   const options = ['--mode', 'snapshot', '--exclude-path', '/var/cache/?*', '--ionice', '8'];
   const [{ volid, log }] = await Promise.all([
     backUp(350, ...options, '--bwlimit', '4000'),
@@ -163,7 +163,7 @@ test('a running container is suspended for its backup on a storage without snaps
   await lab.power(351, 'stop');
 });
 
-test('the mode stop ends the container and starts it again; its backup replaces another container', async () => {
+test('restarts the container for a stop mode backup, which can be restored over another container', async () => {
   const boots = await lab.inside(350, 'wc -l < /starts');
   const script = await writeHookScript();
   const { volid } = await backUp(350, '--mode', 'stop', '--compress', 'gzip', '--script', script.volid);
@@ -185,7 +185,7 @@ test('the mode stop ends the container and starts it again; its backup replaces 
   await expectNothingLeft(351, 3);
 });
 
-test('with snapshots, a container goes on writing during its backup', async () => {
+test('keeps the container running during a snapshot mode backup', async () => {
   const { volid: first } = await backUp(350, '--compress', '0', '--mode', 'suspend');
   await restore(352, first, '--storage', 'pool');
   await lab.power(352, 'start');
@@ -199,7 +199,7 @@ test('with snapshots, a container goes on writing during its backup', async () =
   expect(await started(353)).toBe(original);
 });
 
-test('a deduplicated backup of a container stores its files once', async () => {
+test('stores unchanged files only once in deduplicated backups', async () => {
   const path = `${lab.folder}/store`;
   await lab.node.addStorage({ storage: 'store', type: 'dir', path, content: 'backup', deduplicate: 1 });
   const run = async () =>

@@ -113,7 +113,7 @@ async function expectRestored(vmid: number, wanted?: string): Promise<void> {
   await admin.run('DELETE', `${node.path}/qemu/${vmid}`);
 }
 
-test('the first backup stores what is there, the next one only what has changed', async () => {
+test('stores all data in the first backup and only the changes in the next', async () => {
   const first = await backUp({ 'notes-template': '{{guestname}}' });
   expect(first).toMatch(/scsi0: 256.*12(\.\d+)? MiB with data/);
   expect(await backups()).toMatchObject([{ notes: 'web' }]);
@@ -127,7 +127,7 @@ test('the first backup stores what is there, the next one only what has changed'
   await expectRestored(441);
 });
 
-test('what changes during a backup that fails is in the next one', async () => {
+test('includes the changes made during a failed backup in the next backup', async () => {
   await write('-P 8 60M 1M');
   const upid = await begin({ bwlimit: 500 });
   const held = async () => {
@@ -144,7 +144,7 @@ test('what changes during a backup that fails is in the next one', async () => {
   expect((await readdir(join(folder, 'dump/vm/440'))).filter((name) => name !== 'owner').length).toBe(3);
 });
 
-test('removed backups give back their space, protected ones stay', async () => {
+test('prunes old backups and keeps protected ones', async () => {
   const [first, second] = (await backups()).map((one) => one.volid).sort();
   await admin.call('PUT', `${node.path}/storage/store/content/${encodeURIComponent(first ?? '')}`, {
     protected: 1,
@@ -158,7 +158,7 @@ test('removed backups give back their space, protected ones stay', async () => {
   await expectRestored(441);
 });
 
-test('a backup server takes the increments of the same VM, and gives them back', async () => {
+test('stores incremental backups on a backup server and restores from them', async () => {
   const keys = await loadCertificate(join(folder, 'pki'), 'backup');
   const server = await TestBackupServer.start(keys);
   try {
@@ -193,7 +193,7 @@ test('a backup server takes the increments of the same VM, and gives them back',
   await backUp();
 });
 
-test('all that a guest had written before its backup is in it, and nothing out of order', async () => {
+test('captures all writes that completed before the backup, with no out-of-order writes', async () => {
   const reports = join(folder, 'reports');
   await writeFile(reports, '');
   await chmod(reports, 0o666);
@@ -238,7 +238,7 @@ const newest = async () =>
     .sort()
     .at(-1) ?? '';
 
-test('a backup proves that it boots, and nothing is left of the guest that did', async () => {
+test('boot-tests a backup and removes the temporary guest afterwards', async () => {
   const guests = async () =>
     (await admin.get<{ vmid: number }[]>(`${node.path}/qemu`)).map(({ vmid }) => vmid);
   const before = await guests();
@@ -261,7 +261,7 @@ test('a backup proves that it boots, and nothing is left of the guest that did',
   expect(await guests()).toEqual(before);
 });
 
-test('a VM runs while it is restored, and needs its backup no more afterwards', async () => {
+test('runs the VM during a live restore and leaves no dependency on the backup', async () => {
   await node.cli('qmrestore', await newest(), '443', '--unique', '1', '--live-restore', '1');
   expect(await admin.get(`${node.path}/qemu/443/status/current`)).toMatchObject({ status: 'running' });
   const { scsi0 = '' } = await config(443);
@@ -287,7 +287,7 @@ function filesIn(volume: string) {
   };
 }
 
-test('single files come out of a backup, read from its partition', async () => {
+test('restores single files from a partition in a deduplicated backup', async () => {
   const image = join(folder, 'guest.img');
   const tree = join(folder, 'tree');
   await mkdir(join(tree, 'etc/ssh'), { recursive: true });
@@ -311,7 +311,7 @@ test('single files come out of a backup, read from its partition', async () => {
   expect((await readdir(join(node.dataDir, 'spool'))).filter((name) => !name.startsWith('.'))).toEqual([]);
 });
 
-test('single files come out of an archive once their disk is unpacked', async () => {
+test('restores single files from a VMA archive after its disk is unpacked', async () => {
   await admin.run('POST', `${node.path}/vzdump`, { vmid: 444, storage: 'local' });
   const [name = ''] = (await readdir(join(node.dataDir, 'storage/dump'))).filter((one) =>
     one.endsWith('.vma.zst'),
@@ -327,7 +327,7 @@ test('single files come out of an archive once their disk is unpacked', async ()
   expect(unpacked).toEqual([expect.stringMatching(/^[0-9a-f]{64}$/)]);
 });
 
-test('one disk, the configuration alone, and the disks of a guest that was replaced', async () => {
+test('restores a single disk, restores only the config, and keeps the disks of a replaced guest', async () => {
   const post = (path: string, params: object) => admin.run('POST', `${node.path}/${path}`, { ...params });
   const volume = (await backups()).find((one) => one.volid.includes('/444/'))?.volid ?? '';
   await post('vzdump/restore-disk', { volume, vmid: 440, disk: 'scsi0' });
@@ -342,7 +342,7 @@ test('one disk, the configuration alone, and the disks of a guest that was repla
   expect(pathOf((await config(444)).unused0 ?? '')).toBe(before);
 });
 
-test('a second storage gets encrypted copies, which nobody can remove for a while', async () => {
+test('copies backups to a second storage, where they are encrypted and temporarily immutable', async () => {
   const second = { storage: 'second', type: 'dir', path: join(folder, 'second'), content: 'backup' };
   await node.addStorage({ ...second, deduplicate: 1, 'immutable-days': 1 });
   const { stdout } = await node.cli('pvesm', 'set', 'second', '--encryption-key', 'autogen');
@@ -358,7 +358,7 @@ test('a second storage gets encrypted copies, which nobody can remove for a whil
   await expect(node.cli('pvesm', 'free', copy?.volid ?? '')).rejects.toThrow(/immutable/);
 });
 
-test('the backup storage alone brings back the node with its guests', async () => {
+test('restores the node and its guests from the backup storage alone', async () => {
   const { stdout } = await node.cli('vzdump', 'recovery-key');
   const key = /([A-Z2-7]{4}-){12}[A-Z2-7]{4}/.exec(stdout)?.[0] ?? '';
   await backUp();
@@ -383,7 +383,7 @@ test('the backup storage alone brings back the node with its guests', async () =
   );
 }, 120_000);
 
-test('a damaged chunk is noticed, and no guest is left of the restore', async () => {
+test('detects a corrupt chunk and leaves no guest behind when the restore fails', async () => {
   await node.cli('vzdump', 'verify', await newest());
   for (const path of await chunks()) await writeFile(path, 'rubbish');
   await expect(node.cli('vzdump', 'verify', await newest())).rejects.toThrow(/is damaged \(/);

@@ -89,7 +89,7 @@ async function expectNothingLeft(): Promise<void> {
   expect(config.lock).toBeUndefined();
 }
 
-test('a full target', async () => {
+test('reports a full backup storage and leaves the guest running', async () => {
   for (const storage of ['small', 'small-store']) {
     const { exitstatus, log } = await admin.taskEnd(await begin({ storage }));
     expect(exitstatus).toMatch(/VM 420 could not be backed up/);
@@ -102,7 +102,7 @@ test('a full target', async () => {
   expect(stdout).toBe('');
 });
 
-test('a backup that somebody stops, and a second one that does not want to wait for it', async () => {
+test('fails a second backup with lockwait=0 and cleans up when the first one is stopped', async () => {
   const upid = await beginSlowly();
   const second = await admin.taskEnd(await begin({ lockwait: 0 }));
   expect(second.exitstatus).toMatch(/can't lock 'vzdump'.*held by UPID/);
@@ -111,7 +111,7 @@ test('a backup that somebody stops, and a second one that does not want to wait 
   await expectUnharmed();
 });
 
-test('a backup that is stopped at any moment, while nobody else may change the guest', async () => {
+test('cleans up after a backup that is stopped at any point, and locks the guest during the backup', async () => {
   for (const delay of [0, 400, 1500]) {
     const upid = await begin({ bwlimit: 2000 });
     await sleep(delay);
@@ -130,7 +130,7 @@ test('a backup that is stopped at any moment, while nobody else may change the g
   expect((await admin.taskEnd(upid)).exitstatus).toBe('interrupted by signal');
 });
 
-test('a backup server that goes away half way', async () => {
+test('fails cleanly when the backup server disappears partway through', async () => {
   const server = await TestBackupServer.start(await loadCertificate(join(small, 'pki'), 'backup'));
   const login = { username: server.token, password: server.secret, fingerprint: server.fingerprint };
   const place = { server: '127.0.0.1', port: server.port, datastore: 'store' };
@@ -145,7 +145,7 @@ test('a backup server that goes away half way', async () => {
   await admin.call('DELETE', '/storage/pbs');
 });
 
-test('a guest that writes much faster than its backup reads', async () => {
+test('does not throttle a guest that writes much faster than the backup reads', async () => {
   const upid = await beginSlowly();
   const begun = performance.now();
   const console = node.guestSocket(420, 'serial0');
@@ -160,14 +160,14 @@ test('a guest that writes much faster than its backup reads', async () => {
   await expectUnharmed();
 });
 
-test('a worker that is killed', async () => {
+test('cleans up after a killed backup worker', async () => {
   const upid = await beginSlowly();
   await killWorker(upid);
   await admin.taskEnd(upid);
   await expectUnharmed();
 });
 
-test('a guest that shuts down meanwhile: its backup is complete, then it has ended', async () => {
+test('completes the backup and then stops the VM when the guest shuts down during the backup', async () => {
   const upid = await beginSlowly();
   await inGuest(node.guestSocket(420, 'serial0'), '(sleep 1; poweroff -f) & true');
   const { exitstatus, log } = await admin.taskEnd(upid);
@@ -179,7 +179,7 @@ test('a guest that shuts down meanwhile: its backup is complete, then it has end
   await expectNothingLeft();
 });
 
-test('a guest agent that never answers', async () => {
+test('completes the backup when the guest agent never responds', async () => {
   await admin.call('PUT', `${node.path}/qemu/420/config`, { agent: 'enabled=1' });
   await admin.run('POST', `${node.path}/qemu/420/status/start`);
   await booted(node.guestSocket(420, 'serial0'));
@@ -189,7 +189,7 @@ test('a guest agent that never answers', async () => {
   await admin.run('POST', `${node.path}/qemu/420/status/stop`);
 });
 
-test('an archive proves that it boots', async () => {
+test('boot-tests a VMA archive and removes the temporary disks', async () => {
   const name =
     (await readdir(join(node.dataDir, 'storage/dump'))).find((one) => one.endsWith('.vma.zst')) ?? '';
   const volume = `local:backup/${name}`;
@@ -197,7 +197,7 @@ test('an archive proves that it boots', async () => {
   expect(await readdir(join(node.dataDir, 'storage/images'))).toEqual(['420']);
 });
 
-test('a damaged archive: nothing is left of the guest that it was to become', async () => {
+test('leaves no guest behind when restoring a truncated archive fails', async () => {
   const folder = join(node.dataDir, 'storage/dump');
   const name = (await readdir(folder)).find((one) => one.endsWith('.vma.zst')) ?? '';
   const path = join(folder, name);

@@ -37,36 +37,42 @@ async function backUp(store: BucketDatastore, vmid: number, contents: readonly s
   return { backup, index, stored };
 }
 
-test.skipIf(!program)('backups share their chunks, and a collection leaves what is in use', async () => {
-  const store = datastore(DataKey.create());
-  const first = await backUp(store, 100, ['a', 'b'], 1000);
-  // An unfinished backup is not listed, and it blocks garbage collection.
-  expect(await store.list()).toEqual([]);
-  await first.backup.finish();
-  const second = await backUp(store, 100, ['a', 'c'], 500);
-  expect(second.stored).toBeGreaterThan(0);
-  expect(second.stored).toBeLessThan(first.stored);
-  await store.remove(first.backup.name);
-  expect((await store.collect()).waitsFor).toEqual([second.backup.name]);
-  await second.backup.finish();
-  expect(await store.collect()).toMatchObject({ chunks: 1, waitsFor: [] });
-  await store.setNotes(second.backup.name, 'kept');
-  await store.protect(second.backup.name, true);
-  expect(await store.list(100)).toMatchObject([{ notes: 'kept', protected: true, time: 1001 }]);
-  const backup = await store.open(second.backup.name);
-  expect(String(await backup.blob('qemu-server.conf'))).toBe('name: 日本語\n');
-  const options = { upid: 'UPID:test', signal: new AbortController().signal, onProgress: () => {} };
-  expect(await verifyBackup(backup, options)).toEqual([]);
-  expect(await store.list(100)).toMatchObject([{ verified: 'ok' }]);
-  await expect(
-    datastore()
-      .open(second.backup.name)
-      .then((one) => one.blob('qemu-server.conf')),
-  ).rejects.toThrow(/encrypted/);
-});
+test.skipIf(!program)(
+  'shares chunks between backups and keeps referenced chunks during garbage collection',
+  async () => {
+    const store = datastore(DataKey.create());
+    const first = await backUp(store, 100, ['a', 'b'], 1000);
+    // An unfinished backup is not listed, and it blocks garbage collection.
+    expect(await store.list()).toEqual([]);
+    await first.backup.finish();
+    const second = await backUp(store, 100, ['a', 'c'], 500);
+    expect(second.stored).toBeGreaterThan(0);
+    expect(second.stored).toBeLessThan(first.stored);
+    await store.remove(first.backup.name);
+    expect((await store.collect()).waitsFor).toEqual([second.backup.name]);
+    await second.backup.finish();
+    expect(await store.collect()).toMatchObject({ chunks: 1, waitsFor: [] });
+    await store.setNotes(second.backup.name, 'kept');
+    await store.protect(second.backup.name, true);
+    expect(await store.list(100)).toMatchObject([{ notes: 'kept', protected: true, time: 1001 }]);
+    const backup = await store.open(second.backup.name);
+    expect(String(await backup.blob('qemu-server.conf'))).toBe('name: 日本語\n');
+    const options = { upid: 'UPID:test', signal: new AbortController().signal, onProgress: () => {} };
+    expect(await verifyBackup(backup, options)).toEqual([]);
+    expect(await store.list(100)).toMatchObject([{ verified: 'ok' }]);
+    await expect(
+      datastore()
+        .open(second.backup.name)
+        .then((one) => one.blob('qemu-server.conf')),
+    ).rejects.toThrow(/encrypted/);
+  },
+);
 
-test.skipIf(!program)('a wrong secret and a missing bucket are named', async () => {
-  const client = (change: object) => new S3Client({ ...service.bucket, ...change });
-  await expect(client({ secretKey: 'other' }).list('')).rejects.toThrow(/backups.*403/);
-  await expect(client({ bucket: 'none' }).list('')).rejects.toThrow(/none.*404/);
-});
+test.skipIf(!program)(
+  'reports a wrong secret key and a missing bucket with the bucket name and status',
+  async () => {
+    const client = (change: object) => new S3Client({ ...service.bucket, ...change });
+    await expect(client({ secretKey: 'other' }).list('')).rejects.toThrow(/backups.*403/);
+    await expect(client({ bucket: 'none' }).list('')).rejects.toThrow(/none.*404/);
+  },
+);

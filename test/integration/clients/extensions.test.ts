@@ -61,7 +61,7 @@ describe('dry-run', () => {
     expect(await state()).toEqual(before);
   });
 
-  test('of a change of a configuration: the lines, the volumes, the privileges', async () => {
+  test('reports the diff, new volumes and required privileges of a config update', async () => {
     const report = await dry('PUT', `${node.path}/qemu/100/config`, {
       name: 'second',
       scsi1: 'local:2',
@@ -85,7 +85,7 @@ describe('dry-run', () => {
     });
   });
 
-  test('of a creation and a removal', async () => {
+  test('reports the changes of creating and deleting a VM', async () => {
     const created = await dry('POST', `${node.path}/qemu`, { vmid: 'auto', name: 'new', memory: 32 });
     expect(created).toMatchObject({
       accepted: 1,
@@ -99,7 +99,7 @@ describe('dry-run', () => {
     expect(removed.effects).toEqual([expect.stringMatching(/^removes the volume 'local:100\/vm-100-disk-0/)]);
   });
 
-  test('of power, which says that it cannot say all', async () => {
+  test('marks the report of a VM start as incomplete and blocks the reset of a stopped VM', async () => {
     expect(await dry('POST', `${node.path}/qemu/100/status/start`)).toMatchObject({
       accepted: 1,
       complete: 0,
@@ -113,7 +113,7 @@ describe('dry-run', () => {
     });
   });
 
-  test('of pools, realms, jobs, storages and sessions: the documents, and what is done beside', async () => {
+  test('reports the changed documents and side effects for pools, realms, jobs, storages and sessions', async () => {
     const changed = async (verb: Verb, path: string, parameters: Parameters = {}) => {
       const report = await dry(verb, path, parameters);
       expect(report).toMatchObject({ accepted: 1, complete: 1 });
@@ -150,7 +150,7 @@ describe('dry-run', () => {
     expect(missing).toMatchObject({ accepted: 0, blocked: [{ code: 'not-found' }] });
   });
 
-  test('of users and options: the documents, without secrets', async () => {
+  test('reports the changed documents for users and options without revealing secrets', async () => {
     const user = await dry('POST', '/access/users', { userid: 'new@pve', password: 'secret-9876' });
     expect(user).toMatchObject({ accepted: 1, complete: 1 });
     expect(user.changes.map((one) => one.document)).toContain('user.cfg');
@@ -160,7 +160,7 @@ describe('dry-run', () => {
     });
   });
 
-  test('what blocks a call: rights, parameters, the state', async () => {
+  test('reports missing permissions, invalid parameters and state conflicts as blocking', async () => {
     expect(await dry('PUT', `${node.path}/qemu/100/config`, { name: 'x' }, weak)).toMatchObject({
       accepted: 0,
       blocked: [{ code: 'forbidden', message: expect.stringContaining('/vms/100') }],
@@ -179,7 +179,7 @@ describe('dry-run', () => {
     });
   });
 
-  test('is no parameter of a question, and takes 0 and 1 only', async () => {
+  test('is rejected on GET requests and when its value is not a boolean', async () => {
     const question = await admin.answer('GET', '/version', { 'dry-run': 1 });
     expect(question.status).toBe(400);
     const wrong = await admin.answer('PUT', '/cluster/options', { description: 'x', 'dry-run': 'maybe' });
@@ -191,7 +191,7 @@ describe('dry-run', () => {
 });
 
 describe('vmid=auto', () => {
-  test('twenty at once get twenty ids, and each answer tells its own', async () => {
+  test('assigns distinct VMIDs to 20 concurrent requests and returns each VMID in its response', async () => {
     const made = await Promise.all(
       Array.from({ length: 20 }, async () => {
         const answer = await admin.answer('POST', `${node.path}/qemu`, { vmid: 'auto', memory: 16 });
@@ -206,7 +206,7 @@ describe('vmid=auto', () => {
     expect(new Set(made.map((one) => one.assigned?.vmid)).size).toBe(20);
   });
 
-  test('for a clone, within the range that next-id sets', async () => {
+  test('assigns the VMID of a clone from the next-id range', async () => {
     await admin.call('PUT', '/cluster/options', { 'next-id': 'lower=5000' });
     const answer = await admin.answer('POST', `${node.path}/qemu/100/clone`, { newid: 'auto', full: 1 });
     const { data, assigned } = jsonOf<string>(answer) as { data: string; assigned?: object };
@@ -215,7 +215,7 @@ describe('vmid=auto', () => {
     expect(await admin.get(`${node.path}/qemu/5000/config`)).toMatchObject({ name: 'Copy-of-VM-first' });
   });
 
-  test('is no VMID elsewhere, nor in the hands of somebody without rights', async () => {
+  test('is rejected in the path of other methods and for a user without permissions', async () => {
     expect((await admin.answer('POST', `${node.path}/qemu/auto/status/start`)).status).toBe(400);
     expect((await weak.answer('POST', `${node.path}/qemu`, { vmid: 'auto' })).status).toBe(403);
   });
@@ -233,7 +233,7 @@ describe('Idempotency-Key', () => {
       body: new URLSearchParams(parameters as Record<string, string>).toString(),
     });
 
-  test('a repetition answers with the first result, after a restart of the node too', async () => {
+  test('returns the first response for a repeated request, even after a node restart', async () => {
     const [first, second] = await Promise.all([
       send('create-1', { vmid: 'auto', name: 'once' }),
       send('create-1', { vmid: 'auto', name: 'once' }),
@@ -255,7 +255,7 @@ describe('Idempotency-Key', () => {
     ]);
   });
 
-  test('a refused call leaves its key free', async () => {
+  test('allows the key of a failed request to be reused and rejects a malformed key', async () => {
     expect((await send('create-2', { vmid: '100' })).status).toBe(500);
     expect((await send('create-2', { vmid: '7000' })).status).toBe(200);
     expect((await send('a key', { vmid: '7001' })).status).toBe(400);

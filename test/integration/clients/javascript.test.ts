@@ -39,7 +39,7 @@ describe('proxmox-api', () => {
 
   const ended = async (upid: string) => (await admin.taskEnd(upid)).exitstatus;
 
-  test('the life of a guest, with a password', async () => {
+  test('logs in with a password and manages a VM from creation to deletion', async () => {
     const proxmox = await connect({ password: await node.adminPassword() });
     expect(await proxmox.nodes.$get()).toMatchObject([{ node: node.name, status: 'online' }]);
     const guests = proxmox.nodes.$(node.name).qemu;
@@ -61,7 +61,7 @@ describe('proxmox-api', () => {
     await expect(guests.$post({ vmid: 5 })).rejects.toThrow(/Parameter verification failed/);
   });
 
-  test('with an API token', async () => {
+  test('authenticates with an API token', async () => {
     const { value } = await admin.call<{ value: string }>('POST', '/access/users/admin@pve/token/js', {
       privsep: 0,
     });
@@ -75,13 +75,13 @@ describe('OpenAPI', () => {
   const document = async () =>
     JSON.parse((await admin.client.send('/api2/openapi.json')).body.toString()) as Record<string, unknown>;
 
-  test('the document is valid by a public validator', async () => {
+  test('the document passes a third-party validator', async () => {
     const { valid, errors } = await new Validator().validate(await document());
     expect(errors).toBeUndefined();
     expect(valid).toBe(true);
   });
 
-  test('a client made from it logs in, creates a guest, reads it, and sees errors', async () => {
+  test('a generated client logs in, creates a guest, reads its config and receives errors', async () => {
     const api = new OpenAPIClientAxios({
       definition: (await document()) as never,
       withServer: { url: `${node.url}/api2/json` },

@@ -41,7 +41,7 @@ const invalid = { status: 400, reason: 'Parameter verification failed.' };
 const ok = { exitstatus: 'OK', fields: 9 };
 
 describe('login', () => {
-  test('with a password: version, nodes, next VMID, guests, status', async () => {
+  test('logs in with a password and reads the version, nodes, next VMID, guests and status', async () => {
     const seen = await seenBy<Record<string, unknown>>('login');
     expect(seen).toMatchObject({
       ticket: ['PVE', 'admin@pve'],
@@ -55,7 +55,7 @@ describe('login', () => {
     });
   });
 
-  test('wrong passwords and unknown users are refused within the client’s time limit; odd passwords work', async () => {
+  test("rejects bad credentials within the client's timeout and accepts special characters in passwords", async () => {
     const refused = { text: expect.stringContaining("Couldn't authenticate user"), in_time: true };
     const seen = await seenBy('wrong_login', {
       logins: {
@@ -68,7 +68,7 @@ describe('login', () => {
     expect(seen).toEqual({ password: refused, user: refused, realm: refused, odd: 'was let in' });
   });
 
-  test('with an API token: reads, writes, what tokens may not do, a wrong secret, a removed token', async () => {
+  test('allows token reads and writes, but rejects ticket-only calls, wrong secrets and removed tokens', async () => {
     const seen = await seenBy<Record<string, unknown> & { wrong_secret: Failure }>('token');
     expect(seen).toMatchObject({
       full_id: 'admin@pve!check',
@@ -82,7 +82,7 @@ describe('login', () => {
     expect(seen.wrong_secret.reason).not.toBe('');
   });
 
-  test('a ticket renews itself; only the same user can log in with it; writing needs the CSRF token', async () => {
+  test('renews a ticket, accepts it only for the same user, and requires the CSRF token for writes', async () => {
     expect(await seenBy('renewal')).toMatchObject({
       version: { version: expect.any(String) },
       renewed: true,
@@ -113,7 +113,7 @@ describe('guests', () => {
     seen = await seenBy<Life>('life');
   });
 
-  test('create, read, change, start, stop, delete, each with its task', () => {
+  test('creates, reads, updates, starts, stops and deletes a VM, with a task for each change', () => {
     expect(seen).toMatchObject({
       created: ok,
       listed: [{ vmid: seen.vmid, name: 'from-python', status: 'stopped' }],
@@ -135,7 +135,7 @@ describe('guests', () => {
     expect(seen.tasks.sort()).toEqual(['qmconfig', 'qmcreate', 'qmdestroy', 'qmstart', 'qmstop']);
   });
 
-  test('what was made for a guest stands in its configuration: MAC address, volume, sorted tags', () => {
+  test('stores the generated MAC address and the allocated volume in the config', () => {
     const { config } = seen;
     expect(config).toMatchObject({
       name: 'from-python',
@@ -146,7 +146,7 @@ describe('guests', () => {
     });
   });
 
-  test('texts of any kind come back as they were; a list of keys deletes them all', () => {
+  test('round-trips arbitrary text and deletes all keys in a list', () => {
     const { changed } = seen;
     expect(changed).toMatchObject({ put: null, post: ok, delete: null });
     expect(changed.read).toMatchObject({
@@ -161,7 +161,7 @@ describe('guests', () => {
   });
 });
 
-test('containers: a template is uploaded, a container of it made, changed, started, held, rebooted and removed', async () => {
+test('uploads a template, then creates, updates, starts, suspends, reboots and removes a container', async () => {
   const template = join(folder, 'busybox.tar.gz');
   await writeBusyboxTemplate(template);
   expect(await seenBy('container', { template })).toMatchObject({
@@ -191,7 +191,7 @@ test('containers: a template is uploaded, a container of it made, changed, start
   });
 });
 
-test('images are uploaded, listed, read and removed; what is none gets a warning, another kind of file is refused', async () => {
+test('uploads, lists, reads and removes ISO images, warns about invalid ones and rejects other file types', async () => {
   const image = join(folder, 'small.iso');
   await run('xorriso', [
     '-as',
@@ -218,7 +218,7 @@ test('images are uploaded, listed, read and removed; what is none gets a warning
   });
 });
 
-test('refused calls: 400, 403, 500 and 501 with their reasons', async () => {
+test('reports rejected calls with status 400, 403, 500 or 501 and a reason', async () => {
   const seen = await seenBy<Record<string, Failure>>('errors');
   expect(seen).toMatchObject({
     missing: invalid,
@@ -245,11 +245,11 @@ describe('monitoring', () => {
     ['/cluster/ha/resources', []],
     ['/cluster/backup', []],
     ['/cluster/backup-info/not-backed-up', expect.any(Array)],
-  ])('%s', async (path, answer) => {
+  ])('responds to GET %s', async (path, answer) => {
     expect(await admin.get(path)).toEqual(answer);
   });
 
-  test('finds the certificate that clients see', async () => {
+  test('reports the certificate that the node presents to clients', async () => {
     const [own] = await admin.get<Record<string, unknown>[]>('/nodes/proxmoxer1/certificates/info');
     const [row] = await admin.get<{ ssl_fingerprint: string }[]>('/nodes');
     expect(own).toMatchObject({ filename: 'pve-ssl.pem', fingerprint: row?.ssl_fingerprint });

@@ -21,7 +21,7 @@ interface Row {
 const soon = { timeout: 40_000, interval: 250 };
 const hasFuse = existsSync('/dev/fuse');
 
-describe('three nodes form a cluster', () => {
+describe('three-node cluster', () => {
   const nodes = clusterNodes(3);
   const [first, second, third] = nodes as [ClusterNode, ClusterNode, ClusterNode];
   /** Mount point at which the third node exposes the config as files. */
@@ -43,7 +43,7 @@ describe('three nodes form a cluster', () => {
       .filter((row) => row.online === 1)
       .map(({ name }) => name);
 
-  test('one is created with its guests, two join and bring theirs', async () => {
+  test('keeps the guests of the first node and of both joining nodes', async () => {
     await first.cli('qm', 'create', '100', '--name', 'first', '--memory', '32');
     await second.cli('qm', 'create', '200', '--name', 'second', '--memory', '32');
     await first.cli('pvecm', 'create', 'test');
@@ -57,7 +57,7 @@ describe('three nodes form a cluster', () => {
     expect(guests.map(({ id, node }) => `${id} ${node}`).sort()).toEqual(['qemu/100 pve1', 'qemu/200 pve2']);
   });
 
-  test('a VMID that another node has is refused before anything changes', async () => {
+  test('rejects a joining node with a conflicting VMID before changing anything', async () => {
     const [stranger] = clusterNodes(1) as [ClusterNode];
     nodes.push(stranger);
     Object.assign(stranger, { name: 'pve9' });
@@ -68,7 +68,7 @@ describe('three nodes form a cluster', () => {
     expect(await online(first)).not.toContain('pve9');
   });
 
-  test('any node answers for the others', async () => {
+  test('forwards requests from any node to the target node', async () => {
     await third.cli(
       'pvesh',
       'create',
@@ -85,23 +85,26 @@ describe('three nodes form a cluster', () => {
     await expect(first.get('/nodes/nowhere/status')).rejects.toThrow("node 'nowhere' does not exist");
   });
 
-  test.skipIf(!hasFuse)('files show the configuration: edits count, and mv gives a guest away', async () => {
-    const guest = join(files, 'nodes/pve2/qemu-server/201.conf');
-    const text = await vi.waitFor(() => readFile(guest, 'utf8'), soon);
-    await writeFile(guest, text.replace('memory: 32', 'memory: 64'));
-    await vi.waitFor(
-      async () => expect(await second.cli('qm', 'config', '201')).toContain('memory: 64'),
-      soon,
-    );
-    await expect(writeFile(guest, 'memory: lots\n')).rejects.toThrow('EINVAL');
-    expect(await readFile(join(files, '.refused'), 'utf8')).toContain('memory');
-    expect(await readFile(guest, 'utf8')).toContain('memory: 64');
-    await rename(guest, join(files, 'qemu-server/201.conf'));
-    expect(await third.cli('qm', 'list')).toContain('made');
-    await vi.waitFor(async () => expect(await second.cli('qm', 'list')).not.toContain('made'), soon);
-  });
+  test.skipIf(!hasFuse)(
+    'exposes the config as files, applies edits and moves a guest to another node with mv',
+    async () => {
+      const guest = join(files, 'nodes/pve2/qemu-server/201.conf');
+      const text = await vi.waitFor(() => readFile(guest, 'utf8'), soon);
+      await writeFile(guest, text.replace('memory: 32', 'memory: 64'));
+      await vi.waitFor(
+        async () => expect(await second.cli('qm', 'config', '201')).toContain('memory: 64'),
+        soon,
+      );
+      await expect(writeFile(guest, 'memory: lots\n')).rejects.toThrow('EINVAL');
+      expect(await readFile(join(files, '.refused'), 'utf8')).toContain('memory');
+      expect(await readFile(guest, 'utf8')).toContain('memory: 64');
+      await rename(guest, join(files, 'qemu-server/201.conf'));
+      expect(await third.cli('qm', 'list')).toContain('made');
+      await vi.waitFor(async () => expect(await second.cli('qm', 'list')).not.toContain('made'), soon);
+    },
+  );
 
-  test('a node whose certificate was renewed stays known to the others', async () => {
+  test('keeps trusting a node whose certificate was renewed', async () => {
     await third.kill('daemon');
     rmSync(join(third.data, 'pki/node.pem'));
     await third.up();
@@ -109,7 +112,7 @@ describe('three nodes form a cluster', () => {
     expect(await first.get('/nodes/pve3/version')).toBeTruthy();
   });
 
-  test('one node may be lost: the others go on, show it, and have it back', async () => {
+  test('keeps working when one node is lost, shows it as offline and lets it return', async () => {
     // Wait until all three members vote. Until then, losing the first node would stop the cluster.
     const voters = async () => {
       const rows = await second.get<{ started?: number }[]>('/cluster/config/voters');
@@ -135,7 +138,7 @@ describe('three nodes form a cluster', () => {
     await vi.waitFor(async () => expect(await online(second)).toContain('pve1'), soon);
   });
 
-  test('without a quorum reading goes on, and changes fail at once', async () => {
+  test('serves reads and fails writes promptly without quorum', async () => {
     await first.kill('etcd');
     await second.kill('daemon');
     await second.kill('etcd');
@@ -154,7 +157,7 @@ describe('three nodes form a cluster', () => {
     await vi.waitFor(() => third.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'de'), soon);
   });
 
-  test('a node that is gone for good is removed', async () => {
+  test('removes a node that is permanently down', async () => {
     await third.cli('pvecm', 'delnode', 'pve2');
     expect(await third.cli('pvecm', 'nodes')).not.toContain('pve2');
     await vi.waitFor(async () => expect(await online(first)).toEqual(['pve1', 'pve3']), soon);

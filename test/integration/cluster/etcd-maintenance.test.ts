@@ -54,7 +54,7 @@ const write = (server: EtcdServer, key: string, bytes: number) =>
     value: Buffer.alloc(bytes, 'x').toString('base64'),
   });
 
-test('the health of each member is known, also of one that is gone', async () => {
+test('reports the health of each member, including one that is down', async () => {
   const server = await start();
   await write(server, '/a', 10);
   const [care] = careOf(server) as [ClusterCare];
@@ -72,7 +72,7 @@ test('the health of each member is known, also of one that is gone', async () =>
   expect((await care.look()).map(({ failure }) => failure !== undefined)).toEqual([false, true, false]);
 });
 
-test('a full database is made writable again by the node of the leader', async () => {
+test("the leader's node makes a full database writable again", async () => {
   const server = await start('--quota-backend-bytes', String(16 * 1024 ** 2));
   const fill = async () => {
     for (let i = 0; i < 40; i++) await write(server, '/a', 1024 ** 2);
@@ -87,7 +87,7 @@ test('a full database is made writable again by the node of the leader', async (
   expect(state?.size).toBeLessThan(8 * 1024 ** 2);
 });
 
-test('a change whose event was lost comes with the next comparison', async () => {
+test('verification restores a change that is missing from the local replica', async () => {
   const server = await start();
   const folder = mkdtempSync(join(tmpdir(), 'cluster-care-'));
   const file = join(folder, 'config.db');

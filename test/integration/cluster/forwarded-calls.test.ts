@@ -19,7 +19,7 @@ interface Row {
 
 const soon = { timeout: 20_000, interval: 100 };
 
-describe('a client of one node', () => {
+describe('client connected to one cluster node', () => {
   const nodes = clusterNodes(2);
   const [near, far] = nodes as [ClusterNode, ClusterNode];
   const urlOf = ({ address }: ClusterNode) => `https://${address}:8006`;
@@ -38,7 +38,7 @@ describe('a client of one node', () => {
   });
   afterAll(() => Promise.all(nodes.map((node) => node.stop())));
 
-  test('opens consoles of a guest on another node, and its shell', async () => {
+  test('opens the VNC and serial consoles of a guest on another node', async () => {
     const hardware = { vmid: 200, memory: 32, serial0: 'socket', acpi: false };
     await admin.run('POST', '/nodes/pve2/qemu', hardware);
     await admin.run('POST', '/nodes/pve2/qemu/200/status/start');
@@ -49,7 +49,7 @@ describe('a client of one node', () => {
     await admin.run('POST', '/nodes/pve2/qemu/200/status/stop');
   });
 
-  test('uploads a file to a storage of another node, and downloads the log of that', async () => {
+  test('uploads a file to a storage on another node and downloads the task log', async () => {
     const content = Buffer.alloc(3_000_000, 'iso');
     const checksum = createHash('sha256').update(content).digest('hex');
     const path = '/nodes/pve2/storage/local/upload';
@@ -68,14 +68,14 @@ describe('a client of one node', () => {
     expect(refused.status).toBe(400);
   });
 
-  test('sees the tasks of all nodes', async () => {
+  test('lists the tasks of all nodes', async () => {
     await vi.waitFor(async () => {
       const tasks = await admin.get<{ type: string; node: string; status?: string }[]>('/cluster/tasks');
       expect(tasks.find(({ type }) => type === 'qmstop')).toMatchObject({ node: 'pve2', status: 'OK' });
     }, soon);
   });
 
-  test('is logged in on every node, by ticket and by token', async () => {
+  test('is authenticated on every node by ticket and by token', async () => {
     const there = new ApiSession(urlOf(far), admin.headers);
     const options = { comment: 'from near' };
     await there.call('POST', '/pools', { poolid: 'everywhere', ...options });
@@ -91,7 +91,7 @@ describe('a client of one node', () => {
     }
   });
 
-  test('copies disks and backups to another node, and moves images there', async () => {
+  test('copies a disk and moves a backup to another node', async () => {
     const local = '/nodes/pve1/storage/local/content';
     const disk = await admin.call<string>('POST', local, { vmid: 300, filename: '', size: '8M' });
     const file = disk.slice('local:'.length);
@@ -113,7 +113,7 @@ describe('a client of one node', () => {
     await expect(admin.get(`${local}/${backup}`)).rejects.toThrow('does not exist');
   });
 
-  test('backs up guests, also one that moves to another node before its turn', async () => {
+  test('backs up a guest that migrates to another node while it is queued for backup', async () => {
     const [path, there] = ['/nodes/pve1', '/nodes/pve2'];
     await admin.run('POST', `${path}/qemu`, { vmid: 301, memory: 32, scsi0: 'local:0.1,format=raw' });
     await admin.run('POST', `${path}/qemu`, { vmid: 302, memory: 32 });
@@ -132,7 +132,7 @@ describe('a client of one node', () => {
     await vi.waitFor(async () => expect(await backups(there, 302)).toMatchObject([{ protected: 1 }]), soon);
   });
 
-  test('hears within 5 s that a node is gone, and why its calls fail', async () => {
+  test('sees within 5 s that a node is offline, and gets the reason when a request to it fails', async () => {
     await far.kill('daemon');
     const begin = performance.now();
     const isShown = async () => {

@@ -31,7 +31,7 @@ async function seenBy(node: string): Promise<string[]> {
   return rows.flatMap(({ name, online }) => (online === 1 ? name : []));
 }
 
-test('a lab is made, a node cut off and connected again, one switched off and on, and all removed', async () => {
+test('creates a lab, partitions and heals a node, kills and restarts another, and removes the lab', async () => {
   await lab('up');
   const { password, nodes } = await status();
   expect(password).toMatch(/^\S{8,}$/);

@@ -41,7 +41,7 @@ async function mayRead(data: string, node: ClusterNode): Promise<boolean> {
   }
 }
 
-describe('members come and go', () => {
+describe('cluster membership changes', () => {
   const nodes = clusterNodes(2);
   const [first, second] = nodes as [ClusterNode, ClusterNode];
   const witnessData = mkdtempSync(join(tmpdir(), 'ryokan-witness-'));
@@ -60,7 +60,7 @@ describe('members come and go', () => {
     rmSync(witnessData, { recursive: true, force: true });
   });
 
-  test('conflicts are listed, then resolved; what does not conflict is merged', async () => {
+  test('reports conflicts on join, resolves them on request and merges the rest of the config', async () => {
     await first.cli('qm', 'create', '100', '--name', 'first', '--memory', '32');
     await second.cli('qm', 'create', '100', '--name', 'second', '--memory', '32', '--scsi0', 'local:0.01');
     await second.cli('pveum', 'user', 'add', 'bob@pve');
@@ -79,7 +79,7 @@ describe('members come and go', () => {
     await vi.waitFor(async () => expect((await standing(first)).behind).toEqual([]), soon);
   });
 
-  test('a removed node has no access any more, says so, and runs alone with its guests', async () => {
+  test("revokes a removed node's access, reports the removal and lets it run standalone with its guests", async () => {
     const copy = mkdtempSync(join(tmpdir(), 'ryokan-stolen-'));
     try {
       cpSync(join(second.data, 'pki'), join(copy, 'pki'), { recursive: true });
@@ -100,20 +100,20 @@ describe('members come and go', () => {
     await second.cli('qm', 'set', '101', '--memory', '64');
   });
 
-  test('it joins again under its old name, without a new installation', async () => {
+  test('lets a removed node rejoin under its old name without reinstalling', async () => {
     await joinCluster(second, first);
     expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');
     await vi.waitFor(async () => expect(await first.cli('pvecm', 'nodes')).toContain('pve2'), soon);
   });
 
-  test('it leaves and comes back at once, in processes that knew its former certificates', async () => {
+  test('lets a node leave and rejoin immediately, while processes still know its old certificates', async () => {
     await second.cli('pvecm', 'leave');
     await joinCluster(second, first);
     expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');
     await vi.waitFor(async () => expect((await standing(first)).behind).toEqual([]), soon);
   });
 
-  test('a witness gives the third vote, and either node may fail', async () => {
+  test('keeps quorum through a witness when one of two nodes fails', async () => {
     const text = await first.cli('pvecm', 'qdevice', 'setup');
     const [, hostname = '', fingerprint = ''] = /witness (\S+) --fingerprint (\S+)/.exec(text) ?? [];
     const token = /hour:\s+(\S+)/.exec(text)?.[1] ?? '';

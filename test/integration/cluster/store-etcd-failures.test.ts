@@ -62,8 +62,8 @@ function works(store: ConfigStore, path: string, text: string): Promise<number> 
   return vi.waitFor(() => put(store, path, text), { timeout: 20_000, interval: 100 });
 }
 
-describe.skipIf(etcdMissing())('etcd fails', () => {
-  test('the only member hangs: reads go on, commits fail in time, all works again afterwards', async () => {
+describe.skipIf(etcdMissing())('etcd member failures', () => {
+  test('serves reads and times out commits while the only member hangs, then recovers', async () => {
     const etcd = await server();
     const store = await open(etcd.endpoints);
     const seen = seenBy(store);
@@ -82,7 +82,7 @@ describe.skipIf(etcdMissing())('etcd fails', () => {
     expect(seen.filter((change) => change === 'd=again').length).toBe(1);
   });
 
-  test('the only member is killed and comes back: nothing is lost or told twice', async () => {
+  test('neither loses nor duplicates changes when the only member is killed and restarted', async () => {
     const etcd = await server();
     const [store, other] = [await open(etcd.endpoints), await open(etcd.endpoints)];
     const seen = seenBy(store);
@@ -97,7 +97,7 @@ describe.skipIf(etcdMissing())('etcd fails', () => {
     expect(seen).toEqual(['a=1', 'b=by the other', 'c=by this one']);
   });
 
-  test('three members: one may be lost, with two lost only reads go on', async () => {
+  test('tolerates the loss of one of three members and serves only reads after losing two', async () => {
     const etcd = await server(3);
     const [first, second, third] = etcd.members;
     const store = await open(etcd.endpoints, { timeout: 8000 });
@@ -120,7 +120,7 @@ describe.skipIf(etcdMissing())('etcd fails', () => {
     expect(seen).toEqual(['a=1', 'a=2', 'b=4', 'c=5']);
   });
 
-  test('the member in use hangs: the store moves to another one and follows there', async () => {
+  test('fails over to another member and resumes watching when the current member hangs', async () => {
     const etcd = await server(3);
     const store = await open(etcd.endpoints, { timeout: 8000 });
     const seen = seenBy(store);
@@ -133,8 +133,8 @@ describe.skipIf(etcdMissing())('etcd fails', () => {
   });
 });
 
-describe.skipIf(etcdMissing())('the way to etcd fails', () => {
-  test('an answer is lost: the change is made once, and its caller gets its revision', async () => {
+describe.skipIf(etcdMissing())('network failures between the store and etcd', () => {
+  test('applies a commit exactly once and returns its revision when the response is lost', async () => {
     const etcd = await server();
     const way = await relay(etcd.endpoints[0] ?? '');
     const store = await open([way.endpoint]);
@@ -154,7 +154,7 @@ describe.skipIf(etcdMissing())('the way to etcd fails', () => {
     expect((await store.history('a')).length).toBe(2);
   });
 
-  test('connections break: changes made meanwhile arrive one by one', async () => {
+  test('delivers each missed change in order after reconnecting', async () => {
     const etcd = await server();
     const way = await relay(etcd.endpoints[0] ?? '');
     const [store, other] = [await open([way.endpoint]), await open(etcd.endpoints)];
@@ -169,7 +169,7 @@ describe.skipIf(etcdMissing())('the way to etcd fails', () => {
     await vi.waitFor(() => expect(seen).toEqual(['a=1', 'a=2', 'a=3', 'a=4']), { timeout: 10_000 });
   });
 
-  test('changes made meanwhile were compacted away: the differences arrive', async () => {
+  test('delivers the net differences when the missed changes were compacted', async () => {
     const etcd = await server();
     const way = await relay(etcd.endpoints[0] ?? '');
     const [store, other] = [await open([way.endpoint]), await open(etcd.endpoints)];
@@ -195,7 +195,7 @@ describe.skipIf(etcdMissing())('the way to etcd fails', () => {
     await vi.waitFor(() => expect(seen.at(-1)).toBe('same=2'), { timeout: 10_000 });
   });
 
-  test('another etcd, or one restored from a backup, answers: the store shows that one’s documents', async () => {
+  test('resyncs its documents when the endpoint serves a different or restored etcd', async () => {
     const [etcd, restored] = [await server(), await server()];
     const way = await relay(etcd.endpoints[0] ?? '');
     const store = await open([way.endpoint]);
@@ -217,7 +217,7 @@ describe.skipIf(etcdMissing())('the way to etcd fails', () => {
     await vi.waitFor(() => expect(seen.at(-1)).toBe('a=3'), { timeout: 10_000 });
   });
 
-  test('TLS: members are checked against the CA, and want a certificate themselves', async () => {
+  test('verifies members against the CA and authenticates with a client certificate over TLS', async () => {
     const files = certificates();
     const etcd = await server(1, [], { ca: files.ca, cert: files.cert, key: files.key });
     const [ca, cert, key] = [files.ca, files.cert, files.key].map((file) => readFileSync(file));

@@ -6,7 +6,7 @@ import { openClusterNode } from '../../support/cluster/store-node.ts';
 
 const missing = etcdMissing();
 
-describe.skipIf(missing)('one etcd member', () => {
+describe.skipIf(missing)('single etcd member', () => {
   let server: EtcdServer;
   let checks = 0;
 
@@ -28,7 +28,7 @@ describe.skipIf(missing)('one etcd member', () => {
     };
   });
 
-  test('keys: the plain text below <prefix>/doc/, at most 100 history entries a document', async () => {
+  test('stores documents under <prefix>/doc/ and keeps at most 100 history entries per document', async () => {
     const options = fresh();
     const store = await openClusterNode(options);
     for (let i = 0; i < 105; i++) await put(store, 'storage.cfg', `dir: local${i}\n`);
@@ -41,7 +41,7 @@ describe.skipIf(missing)('one etcd member', () => {
     await store.close();
   });
 
-  test('stores with prefixes that begin alike do not see each other', async () => {
+  test('isolates stores when one prefix starts with the other', async () => {
     const options = fresh();
     const [store, other] = await Promise.all([
       openClusterNode(options),
@@ -53,7 +53,7 @@ describe.skipIf(missing)('one etcd member', () => {
     await Promise.all([store.close(), other.close()]);
   });
 
-  test('10,000 documents, and 15 large ones, are read in pages when a store is opened', async () => {
+  test('loads 10,000 small and 15 large documents in pages when a store is opened', async () => {
     // Use a long timeout, because this burst of writes takes etcd several seconds on a slow disk.
     const options = { ...fresh(), timeout: 60_000 };
     const store = await openClusterNode(options);
@@ -83,7 +83,7 @@ describe.skipIf(missing)('one etcd member', () => {
   });
 
   describe('limits', () => {
-    test('too many documents in one transaction', async () => {
+    test('rejects a transaction with too many documents', async () => {
       const store = await openClusterNode(fresh());
       const writes = (count: number) =>
         Array.from({ length: count }, (_, index) => ({ path: `${index}`, text: '' }));
@@ -94,7 +94,7 @@ describe.skipIf(missing)('one etcd member', () => {
       await store.close();
     });
 
-    test('a text that is too large, by our count or by etcd’s', async () => {
+    test('rejects a document that exceeds the size limit of the client or of etcd', async () => {
       const options = fresh();
       const store = await openClusterNode(options);
       const larger = await openClusterNode({ ...options, limits: { operations: 128, bytes: 1e9 } });
@@ -107,7 +107,7 @@ describe.skipIf(missing)('one etcd member', () => {
       await Promise.all([store.close(), larger.close()]);
     });
 
-    test('etcd’s space is used up', async () => {
+    test('fails with no-space when the etcd quota is exhausted', async () => {
       const small = await startEtcd(1, ['--quota-backend-bytes', '3000000']);
       const store = await openClusterNode({ endpoints: small.endpoints, prefix: '/small' });
       const fill = async (): Promise<void> => {
@@ -120,7 +120,7 @@ describe.skipIf(missing)('one etcd member', () => {
     });
   });
 
-  test('endpoints that are wrong are named', async () => {
+  test('rejects invalid, missing and unreachable endpoints with a clear error', async () => {
     await expect(openClusterNode({ endpoints: ['10.0.0.1:2379'], prefix: '/x' })).rejects.toThrow(
       'is not a valid etcd endpoint',
     );
@@ -132,7 +132,7 @@ describe.skipIf(missing)('one etcd member', () => {
     expect(performance.now() - start).toBeLessThan(3000);
   });
 
-  test('an endpoint that does not work is passed over', async () => {
+  test('skips an unreachable endpoint', async () => {
     const store = await openClusterNode({
       ...fresh(),
       endpoints: ['http://127.0.0.1:9', ...server.endpoints],

@@ -25,7 +25,7 @@ afterEach(() => {
   rmdirSync(folder);
 });
 
-test('a full disk is reported as such, loses nothing, and space that is freed is used again', async (context) => {
+test('reports no-space on a full disk, loses no data and recovers when space is freed', async (context) => {
   const refusal = mount('mount', '-t', 'tmpfs', '-o', 'size=2m', 'tmpfs');
   if (refusal !== undefined) context.skip(`cannot mount a small file system: ${refusal}`);
   const file = join(folder, 'config.db');

@@ -11,7 +11,7 @@ import { ConflictError } from '../../../packages/server/src/config-store/store.t
 import { put } from '../../../packages/server/src/config-store/store-conformance.ts';
 import { type EtcdServer, etcdMissing, startEtcd } from '../../support/cluster/store-etcd-server.ts';
 
-describe.skipIf(etcdMissing())('the configuration of a node becomes that of a cluster', () => {
+describe.skipIf(etcdMissing())('conversion of a standalone config store to a cluster store', () => {
   let server: EtcdServer;
   let folder: string;
   let checks = 0;
@@ -37,7 +37,7 @@ describe.skipIf(etcdMissing())('the configuration of a node becomes that of a cl
     return opened;
   };
 
-  test('documents and their history stay, revisions go on, and old ones are conflicts', async () => {
+  test('keeps documents and history, advances revisions and rejects stale revisions as conflicts', async () => {
     const node = store('a.db');
     const old = await put(node, 'storage.cfg', 'dir: local\n');
     await node.commit([], [{ path: 'storage.cfg', text: 'dir: local\n\tpath /a\n' }], { author: 'root@pam' });
@@ -52,7 +52,7 @@ describe.skipIf(etcdMissing())('the configuration of a node becomes that of a cl
     );
   });
 
-  test('processes that have the store open since before write to the cluster, nothing is lost', async () => {
+  test('redirects processes that already have the store open to the cluster without losing writes', async () => {
     const [daemon, worker] = [store('a.db'), store('a.db', false)];
     for (let i = 0; i < 200; i++) await put(daemon, `nodes/a/qemu-server/${100 + i}.conf`, 'memory: 512\n');
     const stop = new AbortController();
@@ -74,7 +74,7 @@ describe.skipIf(etcdMissing())('the configuration of a node becomes that of a cl
     expect(other.list('')).toEqual(daemon.list(''));
   });
 
-  test('a worker writes while the daemon is down, and the daemon catches up', async () => {
+  test('lets a worker write while the daemon is down, and the daemon catches up on restart', async () => {
     const daemon = store('a.db');
     await put(daemon, 'a', '1');
     await daemon.found(connection());
@@ -91,7 +91,7 @@ describe.skipIf(etcdMissing())('the configuration of a node becomes that of a cl
     expect((await again.history('a')).map(({ text }) => text)).toEqual(['3', '2', '1', '1']);
   });
 
-  test('a process that reads everything anew takes nothing back that has come meanwhile', async () => {
+  test('does not revert concurrent changes during a full reload', async () => {
     const [daemon, other] = [store('a.db'), store('b.db')];
     await daemon.found(connection());
     await other.join(connection());
@@ -112,7 +112,7 @@ describe.skipIf(etcdMissing())('the configuration of a node becomes that of a cl
     await copy.close();
   });
 
-  test('a node leaves with its documents and goes on alone', async () => {
+  test('keeps the documents and works standalone after the node leaves the cluster', async () => {
     const [first, second] = [store('a.db'), store('b.db')];
     await put(first, 'a', '1');
     await first.found(connection());

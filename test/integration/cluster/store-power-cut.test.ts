@@ -37,7 +37,7 @@ function numbers(file: string): number[] {
   return found;
 }
 
-test(`${rounds} times kill -9 in the middle of writing: no acknowledged change is lost, none is half done`, async () => {
+test(`keeps commits durable and atomic when the writer is killed with SIGKILL ${rounds} times`, async () => {
   const file = join(folder, 'config.db');
   let last = 0;
   for (let round = 0; round < rounds; round++) {
@@ -64,7 +64,7 @@ test(`${rounds} times kill -9 in the middle of writing: no acknowledged change i
   await store.close();
 });
 
-test('a process that watches sees every change of writers that are killed, once and in order', async () => {
+test('delivers every change from killed writers to a watcher exactly once and in order', async () => {
   const file = join(folder, 'watched.db');
   const store = openSqliteStore(file);
   const seen: number[] = [];
@@ -87,7 +87,7 @@ test('a process that watches sees every change of writers that are killed, once 
   await store.close();
 });
 
-test('several processes write at once: every acknowledged change is there', async () => {
+test('keeps every acknowledged commit when several processes write concurrently', async () => {
   const file = join(folder, 'shared.db');
   const store = openSqliteStore(file);
   const revisions: number[] = [];

@@ -39,8 +39,8 @@ const unpack = (more: Partial<UnpackOptions> = {}) =>
 describe.each([
   ['unprivileged', ids, 700_000],
   ['privileged', [], 0],
-])('an image for an %s container', (_kind, map, owner) => {
-  it('becomes a tree and a program', async () => {
+])('OCI image for a container (%s)', (_kind, map, owner) => {
+  it('unpacks the layers and derives the entrypoint from the image config', async () => {
     const layout = join(folder, 'layout');
     await makeImage(layout, {
       tag: 'latest',
@@ -90,7 +90,7 @@ describe.each([
     expect(told).toEqual([expect.stringContaining(join(folder, 'cache/.staging-'))]);
   });
 
-  it('that wants to reach out of its tree touches nothing', async () => {
+  it('cannot modify files outside the root file system', async () => {
     const canary = join(folder, 'canary');
     const entries: TarEntry[] = [
       { name: '../../canary', content: 'dead' },
@@ -120,7 +120,7 @@ async function archiveOf(layers: readonly Buffer[], config: object = {}): Promis
   await run('tar', ['-cf', archive, '-C', layout, '.']);
 }
 
-it('takes an image apart that names an unknown user and odd words', async () => {
+it('unpacks an image with an unknown user and unusable command and environment, and reports each problem', async () => {
   await archiveOf([tarOf([{ name: 'file' }])], {
     User: 'nobody',
     Cmd: [`"it's"`],
@@ -132,7 +132,7 @@ it('takes an image apart that names an unknown user and odd words', async () => 
   expect(program?.problems).toHaveLength(3);
 });
 
-it('makes no devices for an unprivileged container', async () => {
+it('creates no device nodes for an unprivileged container', async () => {
   await archiveOf([tarOf([{ name: 'sda', type: '4', device: [8, 0] }])]);
   await unpack();
   expect((await lstat(join(root, 'sda'))).isFile()).toBe(true);
@@ -152,7 +152,7 @@ it.each<[string, () => Promise<unknown>, RegExp]>([
   ['with a layer that is none', () => archiveOf([Buffer.from('x'.repeat(5000))]), /cannot be unpacked/],
   ['whose layer has another digest', () => damaged('blobs'), /cannot be unpacked/],
   ['without a manifest', () => damaged('index'), /cannot be unpacked/],
-])('refuses an image %s', async (_what, make, text) => {
+])('rejects an image %s', async (_what, make, text) => {
   await make();
   const failed = await unpack({ maxEntries: 5000 }).catch((error: unknown) => error);
   expect(failed).toBeInstanceOf(RyokanError);

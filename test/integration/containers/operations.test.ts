@@ -36,14 +36,14 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.close());
 
-test('free and uptime inside are those of the container, also on a node without systemd', async () => {
+test("reports the container's own memory and uptime inside it, even on a node without systemd", async () => {
   const [, total] = /^MemTotal: +(\d+) kB$/m.exec(await inside('cat /proc/meminfo')) ?? [];
   expect(Number(total)).toBe(64 * 1024);
   expect(Number((await inside('cat /proc/uptime')).split(' ')[0])).toBeLessThan(600);
   expect(readFileSync('/proc/self/mountinfo', 'utf8').match(/ - fuse\.lxcfs /g)).toHaveLength(1);
 });
 
-test('a template cannot be built of a mirror that does not answer, and the answer says what to do', async () => {
+test('fails a template build when the mirror does not respond, and suggests another mirror', async () => {
   const words = ['template', 'build', 'debian', '--mirror', 'http://127.0.0.1:9/debian'];
   const { stdout, stderr } = await lab.node.cliWith({ okCodes: [255] }, ...words);
   expect(stdout + stderr).toMatch(/127\.0\.0\.1:9\/debian does not respond.*specify another mirror/s);
@@ -51,7 +51,7 @@ test('a template cannot be built of a mirror that does not answer, and the answe
   expect(left).toEqual([]);
 });
 
-test('mount points come and go while it runs; what is busy waits', async () => {
+test('hotplugs and unplugs mount points, and leaves the removal of a busy one pending', async () => {
   await lab.set(400, { mp0: 'local:0.05,mp=/srv/some data/here' });
   expect(await pending()).toEqual([]);
   expect(await inside('echo x > "/srv/some data/here/file"; stat -c %u "/srv/some data/here"')).toBe('0');
@@ -76,7 +76,7 @@ test('mount points come and go while it runs; what is busy waits', async () => {
   );
 });
 
-test('directories of the node too; what shall be read-only is so for its root, before and after a start', async () => {
+test('hotplugs host directories and enforces read-only against container root, also after a reboot', async () => {
   const shared = join(lab.folder, 'shared');
   await mkdir(shared);
   await writeFile(join(shared, 'note'), 'from the node\n');
@@ -101,7 +101,7 @@ test('directories of the node too; what shall be read-only is so for its root, b
   expect(readFileSync(join(shared, 'note'), 'utf8')).toBe('from the node\n');
 });
 
-test('owners of a mount point are translated by idmap; a new one takes those of its directory by keepattrs', async () => {
+test('maps mount point owners with idmap and inherits directory attributes with keepattrs', async () => {
   const shared = join(lab.folder, 'owners');
   await mkdir(shared);
   await writeFile(join(shared, 'note'), '');
@@ -127,7 +127,7 @@ test('owners of a mount point are translated by idmap; a new one takes those of 
   await lab.set(400, { delete: 'unused0,unused1' });
 });
 
-test('a link in its tree leads a mount nowhere but into its tree', async () => {
+test("resolves symlinks in a mount point path within the container's root", async () => {
   await inside('rm -rf /srv/out; mkdir -p /srv /deep; ln -s /../../../deep /srv/out');
   await lab.set(400, { mp2: 'local:0.05,mp=/srv/out/x' });
   expect(await inside('ls -d /deep/x/lost+found')).toBe('/deep/x/lost+found');
@@ -136,7 +136,7 @@ test('a link in its tree leads a mount nowhere but into its tree', async () => {
   expect(await inside('ls -A /deep/x')).toBe('');
 });
 
-test('suspended it stands still and is `paused`; resumed it goes on; shut down it is resumed first', async () => {
+test('freezes a suspended container, shows it as paused, and thaws it on resume or shutdown', async () => {
   await inside('(while :; do echo >> /ticks; sleep 0.1; done) > /dev/null 2>&1 &');
   const ticks = () => readFileSync(`/proc/${pid}/root/ticks`).length;
   const { pid } = await state();
@@ -161,7 +161,7 @@ test('suspended it stands still and is `paused`; resumed it goes on; shut down i
   expect(await lab.leftovers(400)).toEqual([]);
 });
 
-test('hook scripts hear of every phase', async () => {
+test('runs the hook script in every phase and aborts the start if pre-start fails', async () => {
   const phases = () => readFileSync(join(lab.node.dataDir, 'hooks'), 'utf8').trim().split('\n').slice(-4);
   expect(phases()).toEqual(['pre-start', 'post-start', 'pre-stop', 'post-stop'].map((one) => `400 ${one}`));
   const script = join(lab.node.dataDir, 'storage/snippets/hook.sh');
@@ -171,7 +171,7 @@ test('hook scripts hear of every phase', async () => {
   await lab.node.cli('pct', 'set', '400', '--delete', 'hookscript');
 });
 
-test('consoles: a terminal each up to `tty`, /dev/console, a shell', async () => {
+test('provides the configured number of ttys and opens consoles in shell, console and tty mode', async () => {
   await lab.set(400, { cmode: 'shell' });
   await lab.power(400, 'start');
   expect(await inside('ls /dev | grep -c "^tty[0-9]"')).toBe('3');
@@ -193,7 +193,7 @@ test('consoles: a terminal each up to `tty`, /dev/console, a shell', async () =>
   tty.close();
 });
 
-test('with nesting a runtime inside may mount /proc; what is not possible is said', async () => {
+test('allows mounting /proc with nesting and warns about unsupported features', async () => {
   const nested = 'busybox unshare -U -r -m -p -f sh -c "mount -t proc proc /proc && ls -d /proc/1" || true';
   expect(await inside(nested)).toBe('');
   await lab.node.cli('pct', 'set', '400', '--features', 'nesting=1,fuse=1,mknod=1');
@@ -205,7 +205,7 @@ test('with nesting a runtime inside may mount /proc; what is not possible is sai
   await expect(inside('busybox mknod /tmp/null c 1 3')).rejects.toThrow('not permitted');
 });
 
-test('a document edited into nonsense: it can be paused and stopped, and is repaired by what the error says', async () => {
+test('can suspend and stop a container with a corrupt config, and repairs it as the error describes', async () => {
   const path = `nodes/${lab.node.name}/lxc/400.conf`;
   await editStored(lab.node, path, (text) => `what is this\n${text}`);
   const { error } = await eventually('the damage', async () => {
@@ -240,7 +240,7 @@ test('a document edited into nonsense: it can be paused and stopped, and is repa
   expect(await inside('tr "\\0" "\\n" < /proc/1/environ')).toContain('RAW=line');
 });
 
-test('the configuration file of a container from Proxmox VE is entered by pct, and refused by qm', async () => {
+test('imports a Proxmox VE container config with pct and rejects it in qm', async () => {
   const file = join(lab.node.dataDir, '409.conf');
   const text =
     'arch: amd64\nostype: debian\nrootfs: local:409/vm-409-disk-0.raw,size=8G\nlxc.environment.runtime: A=1\n\n[pve:pending]\nmemory: 64\n';
@@ -255,7 +255,7 @@ test('the configuration file of a container from Proxmox VE is entered by pct, a
   );
 });
 
-test('an init that does not listen: a shutdown says so, can be overruled, and stop ends it', async () => {
+test('times out a shutdown that init ignores, and lets stop or forceStop terminate the container', async () => {
   await inside('echo "trap \'\' PWR TERM" > /etc/rc.local');
   await lab.power(400, 'reboot', { timeout: 30 });
   await expect(lab.power(400, 'shutdown', { timeout: 1 })).rejects.toThrow('did not shut down within 1 s');
@@ -276,7 +276,7 @@ async function breakOff(upid: string, wait: number): Promise<void> {
   await lab.admin.taskEnd(upid);
 }
 
-test('a worker that is killed in the middle of a start leaves nothing, and the next start works', async () => {
+test('cleans up after a worker that is killed during a start, and allows the next start', async () => {
   await lab.create(401);
   for (const wait of [20, 60, 150]) {
     await breakOff(await lab.admin.call<string>('POST', lab.path(401, '/status/start')), wait);
@@ -294,7 +294,7 @@ test('a worker that is killed in the middle of a start leaves nothing, and the n
   expect((await state(401)).status).toBe('running');
 });
 
-test('nor does one in the middle of a creation: no mount, no volume, no VMID taken', async () => {
+test('leaves no mount, volume or reserved VMID after a worker is killed during creation', async () => {
   const volumes = join(lab.node.dataDir, 'storage/images/402');
   for (const wait of [50, 120, 250]) {
     const params = { vmid: 402, ostemplate: busyboxTemplate, rootfs: 'local:0.1' };
@@ -317,7 +317,7 @@ test('nor does one in the middle of a creation: no mount, no volume, no VMID tak
   }
 });
 
-test('suspended it ends as well: stopped, and when its monitor is killed', async () => {
+test('cleans up a suspended container when it is stopped or its monitor is killed', async () => {
   await lab.power(401, 'suspend');
   await lab.power(401, 'stop');
   expect(await lab.leftovers(401)).toEqual([]);
@@ -327,7 +327,7 @@ test('suspended it ends as well: stopped, and when its monitor is killed', async
   await lab.cleanedUp(401);
 });
 
-test('a file system that no container uses can be unmounted while they run; a directory keeps what is mounted in it', async () => {
+test('does not pin unrelated host mounts in a running container, but keeps the submounts of a bind mount', async () => {
   const node = join(lab.folder, 'mounts');
   const image = join(lab.node.dataDir, 'image');
   await writeFile(image, '');

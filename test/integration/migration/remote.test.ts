@@ -7,7 +7,7 @@ import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 
 const soon = { timeout: 20_000, interval: 100 };
 
-describe('a guest moves to another cluster', () => {
+describe('migration to another cluster', () => {
   const nodes = clusterNodes(2);
   const [here, there] = nodes as [ClusterNode, ClusterNode];
   const options = ['--target-storage', 'local', '--target-bridge', '1'];
@@ -29,7 +29,7 @@ describe('a guest moves to another cluster', () => {
     await Promise.all(nodes.map((node) => node.stop()));
   });
 
-  test('a VM with its disks, under another VMID', async () => {
+  test('migrates a stopped VM with its disks to a different VMID', async () => {
     await here.cli(
       'qm',
       'create',
@@ -54,7 +54,7 @@ describe('a guest moves to another cluster', () => {
     await expect(here.cli('qm', 'remote-migrate', '100', '200', endpoint, ...options)).rejects.toThrow('200');
   });
 
-  test('a running VM, which goes on there', async () => {
+  test('cleans up after a canceled live migration, then live-migrates the VM', async () => {
     await here.cli('qm', 'create', '102', '--memory', '64', '--scsi0', 'local:0.1', '--sata0', 'local:0.1');
     await here.cli('qm', 'start', '102');
     const write = ['--command', 'qemu-io -d scsi0 "write -P 9 2M 64k"'];
@@ -83,7 +83,7 @@ describe('a guest moves to another cluster', () => {
     expect(answer).not.toContain('Pattern verification failed');
   });
 
-  test('a running container, which is gone here afterwards', async () => {
+  test('migrates a running container with a restart and deletes the source', async () => {
     const cache = join(here.data, 'storage/template/cache');
     mkdirSync(cache, { recursive: true });
     await writeBusyboxTemplate(join(cache, 'busybox.tar.gz'));

@@ -5,7 +5,7 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 
-describe('a copy of a container on another node', () => {
+describe('container replication', () => {
   const nodes = clusterNodes(2);
   const [first, second] = nodes as [ClusterNode, ClusterNode];
   const pool = (node: ClusterNode) => join(node.data, 'storage/pool');
@@ -45,7 +45,7 @@ describe('a copy of a container on another node', () => {
     }
   });
 
-  test('is made while it runs, and is where it migrates to with what has changed since', async () => {
+  test('replicates a running container and migrates it with the changes since the last run', async () => {
     await inside(first, 'echo zero > /file');
     await first.cli('pct', 'snapshot', '100', 'early');
     await inside(first, 'echo one > /file');
@@ -72,7 +72,7 @@ describe('a copy of a container on another node', () => {
     for (const node of nodes) expect(await treesOn(node)).toEqual(['disk-0']);
   });
 
-  test('has the snapshots that the container had elsewhere', async () => {
+  test('rolls back to snapshots that were taken on the other node', async () => {
     await first.cli('pct', 'migrate', '100', 'pve2', '--restart', '1');
     for (const [snapshot, text] of [['between', 'one'] as const, ['early', 'zero'] as const]) {
       await second.cli('pct', 'rollback', '100', snapshot);
@@ -81,7 +81,7 @@ describe('a copy of a container on another node', () => {
     }
   });
 
-  test('is made for a single migration where volumes have snapshots', async () => {
+  test('uses a temporary replication job to migrate volumes that have snapshots', async () => {
     await second.cli('pvesr', 'delete', '100-0');
     const noJob = async () => expect(await second.cli('pvesr', 'list')).not.toContain('100-');
     await vi.waitFor(noJob, { timeout: 30_000, interval: 200 });

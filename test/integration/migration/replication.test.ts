@@ -9,7 +9,7 @@ import { type ClusterNode, clusterNodes, joinCluster } from '../../support/clust
 
 const soon = { timeout: 30_000, interval: 200 };
 
-describe('a copy of a VM on another node', () => {
+describe('VM replication', () => {
   const nodes = clusterNodes(2);
   const [first, second] = nodes as [ClusterNode, ClusterNode];
   const images = (node: ClusterNode) => join(node.data, 'storage/images/100');
@@ -43,7 +43,7 @@ describe('a copy of a VM on another node', () => {
     await Promise.all(nodes.map((node) => node.stop()));
   });
 
-  test('is made whole, and gets only what has changed from then on', async () => {
+  test('sends a full copy first and only the changes afterward', async () => {
     await write('write -P 0xab 10M 3M');
     await first.cli('pvesr', 'create-local-job', '100-0', 'pve2', '--schedule', 'sun 03:00');
     await vi.waitFor(
@@ -58,7 +58,7 @@ describe('a copy of a VM on another node', () => {
     expect(await replicate()).toContain('scsi0: sent 0 B');
   });
 
-  test('is where the VM migrates to, and then is made on the node that it comes from', async () => {
+  test('reverses the replication direction after a live migration', async () => {
     for (const [from, to] of [[first, second] as const, [second, first] as const]) {
       await write('write -P 0x11 300M 64k', from);
       await from.cli('qm', 'migrate', '100', to.name, '--online', '1');
@@ -70,7 +70,7 @@ describe('a copy of a VM on another node', () => {
     }
   });
 
-  test('is compared when QEMU has been started anew, and left alone while nothing changes', async () => {
+  test('compares the disks after a QEMU restart and skips a stopped VM that has not changed', async () => {
     await first.cli('qm', 'stop', '100');
     await first.cli('qm', 'start', '100');
     await write('write -P 0xef 200M 64k');
@@ -81,7 +81,7 @@ describe('a copy of a VM on another node', () => {
     expect(await replicate()).toContain('has not changed');
   });
 
-  test('gets what was stored whole before its node failed', async () => {
+  test('applies an increment that was fully stored before the target node failed', async () => {
     await first.cli('qm', 'start', '100');
     await replicate();
     const folder = join(second.data, 'replication/100-0');
@@ -96,7 +96,7 @@ describe('a copy of a VM on another node', () => {
     await run('qemu-io', ['-r', '-c', 'read -P 0x77 500M 64k', copy]);
   });
 
-  test('goes with its job', async () => {
+  test('removes the replica when the job is deleted', async () => {
     expect(await first.cli('pvesr', 'list')).toMatch(/^100-0 +local\/pve2 +sun 03:00 +- +yes$/m);
     await first.cli('pvesr', 'delete', '100-0');
     await vi.waitFor(async () => expect(await first.cli('pvesr', 'list')).not.toContain('100-0'), soon);
@@ -104,7 +104,7 @@ describe('a copy of a VM on another node', () => {
     expect(readdirSync(images(first))).toHaveLength(2);
   });
 
-  describe('with snapshots, of a linked clone', () => {
+  describe('linked clone with snapshots', () => {
     const image = (node: ClusterNode) => join(node.data, 'storage/images/200/vm-200-disk-0.qcow2');
     const job = (node: ClusterNode) => node.cli('pvesr', 'schedule-now', '200-0');
     const fill = (pattern: string, node = first) => {
@@ -123,7 +123,7 @@ describe('a copy of a VM on another node', () => {
     const config = (node: ClusterNode) => node.cli('qm', 'config', '200');
     const sums: Record<string, string> = {};
 
-    test('has their contents, also of those that were taken between two runs', async () => {
+    test('replicates snapshot contents, including snapshots taken between two runs', async () => {
       await first.cli('qm', 'create', '900', '--memory', '32', '--scsi0', 'local:0.0625');
       const base = (await first.cli('pvesm', 'path', 'local:900/vm-900-disk-0.qcow2')).trim();
       await run('qemu-io', ['-c', 'write -P 0x99 0 8M', base]);
@@ -151,7 +151,7 @@ describe('a copy of a VM on another node', () => {
       expect(stdout).not.toMatch(/gone|backing file/);
     });
 
-    test('moves there while it runs, rolls back there, and is copied back', async () => {
+    test('live-migrates the VM, rolls it back on the target and replicates it back', async () => {
       await first.cli('qm', 'migrate', '200', 'pve2', '--online', '1');
       expect(await config(second)).toContain('scsi0: local:200/vm-200-disk-0.qcow2');
       await second.cli('qm', 'rollback', '200', 'two');
@@ -165,7 +165,7 @@ describe('a copy of a VM on another node', () => {
       expect(await checksum(first)).toBe(sums.now);
     });
 
-    test('is made for a single migration where disks cannot travel with their snapshots', async () => {
+    test('uses a temporary replication job to live-migrate disks that have snapshots', async () => {
       await first.cli('qm', 'create', '300', '--memory', '32', '--scsi0', 'local:0.0625');
       await first.cli('qm', 'start', '300');
       await first.cli('qm', 'snapshot', '300', 'kept');
@@ -179,7 +179,7 @@ describe('a copy of a VM on another node', () => {
       await second.cli('qm', 'destroy', '300');
     });
 
-    test('goes on after a failure, without what was not copied', async () => {
+    test('recovers the VM after a node failure, dropping snapshots that were not replicated', async () => {
       await second.cli('qm', 'snapshot', '200', 'late');
       await second.cli('qm', 'stop', '200');
       // Kill only the daemon. Its etcd keeps running, because one of two nodes has no quorum on its own.

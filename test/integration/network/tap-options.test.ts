@@ -31,7 +31,7 @@ async function disciplines(device: string): Promise<Record<string, { rate?: numb
 
 const links = () => lab.inside('node', 'ip', '-br', 'link');
 
-test('without an MTU of its own a tap has that of the bridge', async () => {
+test('a tap inherits the MTU of the bridge unless it has its own', async () => {
   await lab.call('node', 'createTap', tap, port);
   expect(await lab.inside('node', 'ip', 'link', 'show', tap)).toContain('mtu 1400');
   await lab.call('node', 'createTap', tap, { ...port, mtu: 1 });
@@ -39,7 +39,7 @@ test('without an MTU of its own a tap has that of the bridge', async () => {
   expect(await lab.inside('node', 'ip', 'link', 'show', 'br0')).toContain('mtu 1400');
 });
 
-test('a rate limits both directions, changes and goes', async () => {
+test('a rate limit applies in both directions and can be changed and removed', async () => {
   await lab.call('node', 'createTap', tap, { ...port, rate: 2 });
   // tc reports rates in bytes per second.
   expect(await disciplines(tap)).toMatchObject({ tbf: { rate: 2 * 1024 ** 2 }, ingress: {} });
@@ -51,7 +51,7 @@ test('a rate limits both directions, changes and goes', async () => {
   expect(await links()).not.toContain('ifb100i0');
 });
 
-test('another bridge', async () => {
+test('moves a tap to another bridge and rejects a bridge that does not exist', async () => {
   await lab.call('node', 'configureTap', tap, { bridge: 'br1', rate: 1 });
   expect(await lab.inside('node', 'ip', '-br', 'link', 'show', 'master', 'br1')).toContain(tap);
   await expect(lab.call('node', 'configureTap', tap, { bridge: 'br9' })).rejects.toMatchObject({
@@ -60,12 +60,12 @@ test('another bridge', async () => {
   });
 });
 
-test('the limit goes with the tap', async () => {
+test('removing a tap also removes its rate limit device', async () => {
   await lab.call('node', 'removeTap', tap);
   expect(await links()).not.toMatch(/tap100i0|ifb100i0/);
 });
 
-test('a VLAN needs a way out of the node, and says so', async () => {
+test('rejects a VLAN tag on a bridge without an uplink, and trunks on a plain bridge', async () => {
   const call = lab.call('node', 'createTap', tap, { ...port, tag: 5 });
   await expect(call).rejects.toMatchObject({
     code: 'unsupported',
@@ -79,7 +79,7 @@ test('a VLAN needs a way out of the node, and says so', async () => {
   expect(await links()).not.toContain('tap100i0');
 });
 
-test('with an uplink a VLAN gets a bridge of its own, or the kernel’s lack is named', async () => {
+test('creates a VLAN bridge on the uplink, or reports that the kernel has no VLAN support', async () => {
   await lab.addNamespace('outside');
   await lab.connect('node', 'eno1', 'outside', 'eno1');
   await lab.inside('node', 'ip', 'link', 'set', 'eno1', 'master', 'br0');
@@ -114,7 +114,7 @@ test('with an uplink a VLAN gets a bridge of its own, or the kernel’s lack is 
   expect(await links()).not.toMatch(/br0v5|tap100i0/);
 });
 
-test("another node's device in use is neither replaced nor removed", async () => {
+test('does not replace or remove a tap that another node is using', async () => {
   await lab.call('node', 'createTap', tap, { ...port, uid: 0, dataDir: '/srv/other' });
   expect(await lab.inside('node', 'ip', 'link', 'show', tap)).toContain('ryokan /srv/other');
   // Hold the tap open with a QEMU process, as a running guest would.

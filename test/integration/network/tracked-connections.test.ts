@@ -52,7 +52,7 @@ function script({ prefix }: NetworkNamespace, text: string) {
   return spawn(program, rest, { stdio: ['pipe', 'pipe', 'inherit'] });
 }
 
-test('the firewall goes on to allow a connection that it learns of', async () => {
+test('the firewall accepts an existing connection again after its conntrack entry is restored', async () => {
   const sender = script(
     outside,
     `require('net').createServer((one) => process.stdin.pipe(one)).listen(${port}, () => console.log('ready'))`,

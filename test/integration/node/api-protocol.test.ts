@@ -28,7 +28,7 @@ afterAll(async () => {
 const form = { 'Content-Type': 'application/x-www-form-urlencoded' };
 
 describe('transport', () => {
-  test('headers and envelope of a success', async () => {
+  test('returns the expected headers and envelope on success', async () => {
     const answer = await admin.answer('GET', '/version');
     expect(answer.status).toBe(200);
     expect(answer.headers['content-type']).toBe('application/json;charset=UTF-8');
@@ -37,7 +37,7 @@ describe('transport', () => {
     expect(jsonOf<{ version: string }>(answer).data.version).toMatch(/^9\.\d+/);
   });
 
-  test('TLS 1.2 and 1.3, HTTP/1.1 only', async () => {
+  test('accepts only TLS 1.2 and 1.3 and negotiates HTTP/1.1', async () => {
     for (const version of ['TLSv1.2', 'TLSv1.3'] as const) {
       const socket = connectTls({
         port: node.port,
@@ -65,7 +65,7 @@ describe('transport', () => {
     ).rejects.toThrow();
   });
 
-  test('the certificate names localhost, the node and its addresses', async () => {
+  test('serves a certificate that covers localhost, the node name and its addresses', async () => {
     const socket = connectTls({ port: node.port, host: '127.0.0.1', rejectUnauthorized: false });
     await new Promise((resolve) => socket.once('secureConnect', resolve));
     const names = socket.getPeerCertificate().subjectaltname ?? '';
@@ -74,7 +74,7 @@ describe('transport', () => {
       expect(names).toContain(name);
   });
 
-  test('plain HTTP on the TLS port is redirected', async () => {
+  test('redirects plain HTTP on the TLS port to HTTPS', async () => {
     const ask = (method: string) =>
       new Promise<string>((resolve) => {
         const socket = connectPlain(node.port, '127.0.0.1');
@@ -93,13 +93,13 @@ describe('transport', () => {
     expect(await ask('POST')).toMatch(/^HTTP\/1\.1 308 /);
   });
 
-  test.each(['HEAD', 'OPTIONS', 'PATCH'])('%s is refused with 501', async (method) => {
+  test.each(['HEAD', 'OPTIONS', 'PATCH'])('rejects %s with 501', async (method) => {
     const answer = await client.send('/api2/json/version', { method });
     expect(answer.status).toBe(501);
     expect(answer.reason).toBe(`method '${method}' not available`);
   });
 
-  test('chunked bodies and bodies of GET are refused with 501', async () => {
+  test('rejects chunked bodies and DELETE requests with a body with 501', async () => {
     const chunked = await openRaw(node.port);
     chunked.socket.write(
       `${requestHead('POST', '/api2/json/access/ticket', { 'Transfer-Encoding': 'chunked', ...form })}5\r\nab=cd\r\n0\r\n\r\n`,
@@ -112,7 +112,7 @@ describe('transport', () => {
     expect(await withBody.closed(5)).toMatch(/^HTTP\/1\.1 501 Unexpected content for method 'DELETE'/);
   });
 
-  test('bodies over 512 KiB are refused with 501 before they are read', async () => {
+  test('rejects bodies over 512 KiB with 501 before reading them', async () => {
     const connection = await openRaw(node.port);
     connection.socket.write(
       requestHead('POST', '/api2/json/access/ticket', { 'Content-Length': 512 * 1024 + 1, ...form }),
@@ -120,7 +120,7 @@ describe('transport', () => {
     expect(await connection.closed(5)).toMatch(/^HTTP\/1\.1 501 for data too large/);
   });
 
-  test('an unknown content type is 506', async () => {
+  test('rejects an unknown content type with 506', async () => {
     const answer = await client.send('/api2/json/access/ticket', {
       method: 'POST',
       headers: { 'Content-Type': 'text/csv' },
@@ -129,7 +129,7 @@ describe('transport', () => {
     expect(answer.status).toBe(506);
   });
 
-  test('gzip when it is accepted and worth it', async () => {
+  test('compresses large responses with gzip if the client accepts it', async () => {
     const send = (path: string) =>
       client.send(`/api2/json${path}`, { headers: { ...admin.headers, 'Accept-Encoding': 'gzip' } });
     const long = await send('/access/roles');
@@ -138,14 +138,14 @@ describe('transport', () => {
     expect((await send('/version')).headers['content-encoding']).toBeUndefined();
   });
 
-  test('errors close the connection, successes keep it', async () => {
+  test('closes the connection after an error and keeps it alive after a success', async () => {
     expect((await admin.answer('GET', '/version')).headers.connection).toBe('keep-alive');
     expect((await admin.answer('GET', '/nowhere')).headers.connection).toBe('close');
   });
 });
 
 describe('paths and parameters', () => {
-  test('unknown path and verb: 501 with the text that clients know', async () => {
+  test('returns 501 with the message that clients expect for an unknown path or HTTP method', async () => {
     const path = await admin.answer('GET', '/nowhere');
     expect([path.status, path.reason]).toEqual([501, "Method 'GET /nowhere' not implemented"]);
     expect(jsonOf(path)).toMatchObject({ data: null, message: "Method 'GET /nowhere' not implemented\n" });
@@ -154,13 +154,13 @@ describe('paths and parameters', () => {
     expect((await client.send('/api2/xml/version', { headers: admin.headers })).status).toBe(501);
   });
 
-  test('paths are decoded first; trailing and doubled slashes do not matter', async () => {
+  test('decodes the path before routing and ignores trailing and doubled slashes', async () => {
     for (const path of ['/api2/json//version/', '/api2/json/%76ersion', '/api2/json%2Fversion']) {
       expect((await client.send(path, { headers: admin.headers })).status, path).toBe(200);
     }
   });
 
-  test('form separators, repeated keys, JSON bodies, query over body', async () => {
+  test('parses form and JSON bodies, and prefers query parameters over body parameters', async () => {
     const make = (userid: string, body: string, type = form['Content-Type']) =>
       client.send('/api2/json/access/users', {
         method: 'POST',
@@ -181,7 +181,7 @@ describe('paths and parameters', () => {
     expect((await admin.get<{ comment: string }>('/access/users/a5@pve')).comment).toBe('query');
   });
 
-  test('a body value that differs from the path is refused', async () => {
+  test('rejects a body parameter that conflicts with a path parameter', async () => {
     const answer = await admin.answer('PUT', '/access/users/root@pam', { userid: 'other@pam' });
     expect(answer.status).toBe(400);
     expect(jsonOf(answer).errors?.userid).toBe(
@@ -189,7 +189,7 @@ describe('paths and parameters', () => {
     );
   });
 
-  test('_dc is dropped, other unknown parameters are named', async () => {
+  test('ignores _dc and reports other unknown parameters by name', async () => {
     expect((await admin.answer('GET', '/version', { _dc: 1 })).status).toBe(200);
     const answer = await admin.answer('GET', '/version', { nonsense: 1 });
     expect([answer.status, answer.reason]).toEqual([400, 'Parameter verification failed.']);
@@ -210,18 +210,18 @@ describe('paths and parameters', () => {
     [{ ostype: 'dos' }, 'ostype', /value 'dos' does not have a value in the enumeration 'other, /],
     [{ net0: 'virtio,bridge=-' }, 'net0', /invalid format - format error\nbridge: /],
     [{ force: 1 }, 'archive', /missing property required by 'force'/],
-  ])('create with %j names %s', async (bad, key, text) => {
+  ])('rejects creating a VM with %j and reports the error for %s', async (bad, key, text) => {
     const answer = await admin.answer('POST', `${node.path}/qemu`, { vmid: 100, ...bad });
     expect(answer.status).toBe(400);
     expect(jsonOf(answer).errors?.[key]).toMatch(text);
   });
 
-  test('a missing parameter is named', async () => {
+  test('reports a missing parameter by name', async () => {
     const answer = await admin.answer('POST', `${node.path}/qemu`, {});
     expect(jsonOf(answer).errors).toMatchObject({ vmid: 'property is missing and it is not optional' });
   });
 
-  test('extjs answers are 200 with success, status and errors inside', async () => {
+  test('returns 200 for extjs requests, with success, status and errors in the body', async () => {
     const ok = await client.send('/api2/extjs/version', { headers: admin.headers });
     expect(JSON.parse(ok.body.toString())).toMatchObject({
       success: 1,
@@ -237,7 +237,7 @@ describe('paths and parameters', () => {
     });
   });
 
-  test('unknown guests and nodes: 500 with the text that clients know', async () => {
+  test('returns 500 with the message that clients expect for an unknown guest, storage or node', async () => {
     const guest = await admin.answer('GET', `${node.path}/qemu/999/config`);
     expect([guest.status, guest.reason]).toEqual([
       500,
@@ -251,7 +251,7 @@ describe('paths and parameters', () => {
 });
 
 describe('login', () => {
-  test('no ticket, a wrong one and a missing CSRF token: 401, empty body, known reasons', async () => {
+  test('returns 401 with the standard reason for a missing ticket, an invalid ticket or a missing CSRF token', async () => {
     const none = await client.send('/api2/json/version');
     expect([none.status, none.reason, none.body.length]).toEqual([401, 'No ticket', 0]);
     expect(none.headers['content-type']).toBeUndefined();
@@ -268,7 +268,7 @@ describe('login', () => {
     expect([csrf.status, csrf.reason]).toEqual([401, 'Permission denied - invalid csrf token']);
   });
 
-  test('a wrong password: 401 with JSON, after about 3 s', async () => {
+  test('returns 401 with a JSON body after about 3 s for a wrong password', async () => {
     const started = Date.now();
     const answer = await client.send('/api2/json/access/ticket', {
       method: 'POST',
@@ -282,7 +282,7 @@ describe('login', () => {
     expect(took).toBeLessThan(4500);
   });
 
-  test('a ticket renews itself as password; raw and percent-encoded cookies work', async () => {
+  test('renews a ticket that is sent as the password, and accepts raw and percent-encoded cookies', async () => {
     const ticket = String(admin.headers.Cookie).slice('PVEAuthCookie='.length);
     const renewed = await logIn(node.url, 'admin@pve', ticket);
     expect((await renewed.answer('GET', '/version')).status).toBe(200);
@@ -297,7 +297,7 @@ describe('login', () => {
     expect(header.status).toBe(200);
   });
 
-  test('API tokens: no CSRF needed, privileges cut, both separators, not for tickets', async () => {
+  test('accepts API tokens without CSRF and with either separator, but enforces privsep and ticket-only methods', async () => {
     const { value } = await admin.call<{ value: string }>('POST', '/access/users/admin@pve/token/t1', {
       privsep: 0,
     });

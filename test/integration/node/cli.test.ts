@@ -50,7 +50,7 @@ function start(...args: string[]): Collected {
 }
 
 describe('guests', () => {
-  test('create, list, change, start, stop and remove', async () => {
+  test('creates, lists, updates, starts, stops and destroys a VM', async () => {
     expect((await words('qm list')).stdout).toBe('');
     const created = await words('qm create 100 --name web --memory 64 --scsi0 local:1 --tags a --tags b');
     expect(created).toMatchObject({ code: 0, stderr: '' });
@@ -79,7 +79,7 @@ describe('guests', () => {
     expect((await words('qm list -o json')).stdout).toBe('[]\n');
   });
 
-  test('what is refused says why, with the exit codes that scripts know', async () => {
+  test('prints the reason for a rejected command and exits with the code that scripts expect', async () => {
     expect(await words('qm start 999')).toMatchObject({
       code: 255,
       stdout: '',
@@ -95,7 +95,7 @@ describe('guests', () => {
     expect((await words('qm list')).stdout).not.toContain('101');
   });
 
-  test('a failed task fails the command', async () => {
+  test('fails the command when its task fails', async () => {
     await words('qm create 102 --memory 64 --net0 virtio,bridge=nobr0');
     const failed = await words('qm start 102');
     expect(failed.code).toBe(255);
@@ -103,7 +103,7 @@ describe('guests', () => {
     await words('qm destroy 102');
   });
 
-  test('Ctrl-C stops the task that is waited for', async () => {
+  test('stops the running task on Ctrl-C', async () => {
     await words('qm create 103 --memory 64');
     await words('qm start 103');
     const shutdown = start('shutdown', '103', '--timeout', '120');
@@ -120,7 +120,7 @@ describe('guests', () => {
     await words('qm destroy 103');
   });
 
-  test('a second Ctrl-C would leave the task; --detach does not wait at all', async () => {
+  test('prints the UPID with --detach, so that the task can be followed later', async () => {
     await words('qm create 104 --memory 64');
     const { stdout } = await words('qm start 104 --detach');
     expect(stdout).toMatch(/^UPID:.*:qmstart:104:root@pam:\n$/);
@@ -142,7 +142,7 @@ async function taskRuns(type: string): Promise<boolean> {
 }
 
 describe('storage', () => {
-  test('upload, list, path and free', async () => {
+  test('uploads, lists, locates and frees a volume', async () => {
     const file = join(folder, 'tool.iso');
     // The volume descriptor at 32 KiB identifies the file as an ISO 9660 image.
     const image = Buffer.alloc(64 * 1024);
@@ -160,7 +160,7 @@ describe('storage', () => {
     expect(await readdir(join(node.dataDir, 'spool'))).toEqual([]);
   });
 
-  test('a wrong checksum leaves nothing behind', async () => {
+  test('leaves no file behind when the checksum is wrong', async () => {
     const file = join(folder, 'bad.iso');
     await writeFile(file, 'x');
     const sum = ['--checksum-algorithm', 'md5', '--checksum', '0'.repeat(32)];
@@ -171,13 +171,13 @@ describe('storage', () => {
     expect(await readdir(join(node.dataDir, 'spool'))).toEqual([]);
   });
 
-  test('space in KiB, the columns that scripts cut', async () => {
+  test('prints the status in KiB with the columns that scripts expect', async () => {
     const [header, local] = (await words('pvesm status')).stdout.split('\n');
     expect(header).toMatch(/^Name +Type +Status +Total \(KiB\) +Used \(KiB\) +Available \(KiB\) +%$/);
     expect(local).toMatch(/^local +dir +active +\d+ +\d+ +\d+ +\d+\.\d\d%$/);
   });
 
-  test('alloc makes an image', async () => {
+  test('creates an image with pvesm alloc', async () => {
     const made = await cli('pvesm', 'alloc', 'local', '105', '', '4M', '--format', 'raw');
     expect(made.stdout).toBe("successfully created 'local:105/vm-105-disk-0.raw'\n");
     expect((await words('pvesm free local:105/vm-105-disk-0.raw')).code).toBe(0);
@@ -185,7 +185,7 @@ describe('storage', () => {
 });
 
 describe('export and import', () => {
-  test('carry a disk with its data through a file, and through a pipe', async () => {
+  test('transfers a disk with its data through a file and through a pipe', async () => {
     await cli('pvesm', 'alloc', 'local', '106', 'vm-106-disk-0.qcow2', '8M');
     const pathOf = async (volume: string) => (await cli('pvesm', 'path', volume)).stdout.trim();
     const source = await pathOf('local:106/vm-106-disk-0.qcow2');
@@ -208,8 +208,8 @@ describe('export and import', () => {
   });
 });
 
-describe('any path', () => {
-  test('pvesh reads, lists and explains', async () => {
+describe('generic API access', () => {
+  test('pvesh gets, lists and describes API paths', async () => {
     const tasks = await words('pvesh get /cluster/tasks --limit 2 -o json');
     expect(JSON.parse(tasks.stdout)).toHaveLength(2);
     expect((await words('pvesh ls /nodes')).stdout).toBe(`Dr---      ${node.name}\n`);
@@ -222,12 +222,12 @@ describe('any path', () => {
     expect((await words('pvesh get /nothing')).code).toBe(2);
   });
 
-  test('pveversion names the API for scripts', async () => {
+  test('pveversion prints the version in the format that scripts expect', async () => {
     expect((await words('pveversion')).stdout).toMatch(/^pve-manager\/9\.\S+ \(running kernel: \S+\)\n$/);
     expect((await words('pveversion -v')).stdout).toMatch(/^accelerator: (kvm|tcg)/m);
   });
 
-  test('every method that reads without parameters answers', async () => {
+  test('pvesh get succeeds on the top-level paths without parameters', async () => {
     const paths = [
       '/',
       '/access',
@@ -242,7 +242,7 @@ describe('any path', () => {
 });
 
 describe('completion', () => {
-  test('offers guests and storages of the node', async () => {
+  test('suggests the guests and storages of the node', async () => {
     await words('qm create 106 --memory 64 --name tab');
     expect((await cli('qm', '--complete', 'start', '10')).stdout).toContain('106\ttab\n');
     expect((await cli('qm', '--complete', 'create', '1', '--memory', '5', '--sto')).code).toBe(0);
@@ -252,7 +252,7 @@ describe('completion', () => {
 });
 
 describe('qm terminal', () => {
-  test('a shell in a guest, from this terminal', async () => {
+  test('runs a shell in the guest over its serial port', async () => {
     const guest = await buildTinyGuest(testCacheDir());
     expect((await cli('pvesm', 'upload', 'local', guest.iso, '--filename', 'tiny.iso')).code).toBe(0);
     const disk = '--ide2 local:iso/tiny.iso,media=cdrom';
@@ -281,8 +281,8 @@ describe('qm terminal', () => {
   }, 300_000);
 });
 
-describe('without a node', () => {
-  test('each command says what to do, and help works', async () => {
+describe('when the daemon is down', () => {
+  test('reports that the node is not running, while help and completion still work', async () => {
     await node.down();
     const away = await words('qm list');
     expect(away.code).toBe(1);
@@ -295,7 +295,7 @@ describe('without a node', () => {
     expect((await words('qm list')).code).toBe(0);
   });
 
-  test('a task goes on while the daemon restarts, and is followed to its end', async () => {
+  test('follows a task to completion across a daemon restart', async () => {
     await words('qm create 108 --memory 64');
     await words('qm start 108');
     const shutdown = start('shutdown', '108', '--timeout', '15', '--forceStop');

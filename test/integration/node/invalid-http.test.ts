@@ -51,11 +51,11 @@ async function expectQuickAnswer(): Promise<void> {
   expect(performance.now() - begun).toBeLessThan(2000);
 }
 
-describe('a body of 1 GiB', () => {
+describe('1 GiB request body', () => {
   test.each([
     ['POST', '/access/ticket'],
     ['PUT', '/nodes/badnet/qemu/100/config'],
-  ])('to %s %s is refused without being read', async (verb, path) => {
+  ])('is rejected by %s %s without being read', async (verb, path) => {
     const before = await peakMemory();
     const connection = await openRaw(node.port);
     connection.socket.write(
@@ -74,21 +74,21 @@ describe('a body of 1 GiB', () => {
     await expectQuickAnswer();
   });
 
-  test('is answered with the reason when the client waits for the answer', async () => {
+  test('is rejected with a reason if the client waits for the response', async () => {
     const connection = await openRaw(node.port);
     const head = { 'Content-Type': 'application/json', 'Content-Length': gibibyte };
     connection.socket.write(requestHead('POST', '/api2/json/access/ticket', head));
     expect(await connection.closed(5)).toMatch(/^HTTP\/1\.1 501 for data too large\r\n/);
   });
 
-  test('in pieces of unknown number is refused', async () => {
+  test('is rejected when it uses chunked transfer encoding', async () => {
     const connection = await openRaw(node.port);
     const head = { 'Content-Type': 'application/json', 'Transfer-Encoding': 'chunked' };
     connection.socket.write(requestHead('POST', '/api2/json/access/ticket', head));
     expect(await connection.closed(5)).toMatch(/^HTTP\/1\.1 501 chunked transfer encoding not supported\r\n/);
   });
 
-  test('as a form field of an upload takes no memory', async () => {
+  test('is not buffered in memory when sent as a form field of an upload', async () => {
     const before = await peakMemory();
     const { contentType, body } = multipartOf({ content: '' });
     const connection = await openRaw(node.port);
@@ -108,8 +108,8 @@ describe('a body of 1 GiB', () => {
   });
 });
 
-describe('a client that goes away', () => {
-  test.each([0, 10, 60])('after %i bytes of its body has changed nothing', async (bytes) => {
+describe('client that disconnects', () => {
+  test.each([0, 10, 60])('changes nothing after sending %i bytes of the body', async (bytes) => {
     const form = formOf({ vmid: 300, name: 'never-whole', memory: 128, description: 'x'.repeat(500) });
     const connection = await openRaw(node.port);
     connection.socket.write(
@@ -127,7 +127,7 @@ describe('a client that goes away', () => {
     await expectQuickAnswer();
   });
 
-  test('right after its request leaves a guest that is whole, or none', async () => {
+  test('leaves either a complete guest or none after sending the whole request', async () => {
     const form = formOf({ vmid: 301, name: 'left-early', memory: 128, scsi0: 'local:1' });
     const connection = await openRaw(node.port);
     connection.socket.write(
@@ -157,7 +157,7 @@ describe('a client that goes away', () => {
     await admin.run('DELETE', `${node.path}/qemu/301`);
   });
 
-  test('in the middle of many answers leaves no connection behind', async () => {
+  test('leaks no file descriptors when responses are still pending', async () => {
     const [, gateway = 0] = await nodeProcesses();
     const open = async (): Promise<number> => (await readdir(`/proc/${gateway}/fd`)).length;
     const before = await open();
@@ -186,7 +186,7 @@ describe('slow-loris', () => {
     return connections;
   }
 
-  test('200 clients that never end their head, body or upload are cut off; others are served meanwhile', async () => {
+  test('disconnects 200 clients that never finish their headers, body or upload, while serving others', async () => {
     const { contentType, body } = multipartOf({ content: 'iso', checksum: 'x'.repeat(3000) });
     const endless = {
       head: requestHead('GET', '/api2/json/version', { 'X-Slow': 'a'.repeat(2000) }),
@@ -223,7 +223,7 @@ describe('slow-loris', () => {
     await expectQuickAnswer();
   });
 
-  test('a connection that never says anything is closed', async () => {
+  test('closes a connection that never sends anything', async () => {
     const socket = connect({ port: node.port, host: '127.0.0.1' });
     let closed = false;
     socket.on('close', () => {
@@ -234,8 +234,8 @@ describe('slow-loris', () => {
   });
 });
 
-describe('the rules of the public API', () => {
-  test.each(['HEAD', 'OPTIONS', 'PATCH', 'TRACE', 'BREW'])('%s is not available', async (verb) => {
+describe('HTTP rules of the public API', () => {
+  test.each(['HEAD', 'OPTIONS', 'PATCH', 'TRACE', 'BREW'])('rejects the %s method with 501', async (verb) => {
     const connection = await openRaw(node.port);
     connection.socket.write(requestHead(verb, '/api2/json/version', { Connection: 'close' }));
     const answer = await connection.closed(5);
@@ -244,7 +244,7 @@ describe('the rules of the public API', () => {
     expect(answer).toMatch(new RegExp(`^HTTP/1\\.1 501 method ${name}not available\r\n`));
   });
 
-  test('a GET or DELETE with a body is refused', async () => {
+  test('rejects a GET or DELETE request with a body', async () => {
     for (const verb of ['GET', 'DELETE']) {
       const answer = await admin.client.send('/api2/json/version', {
         method: verb,
@@ -255,7 +255,7 @@ describe('the rules of the public API', () => {
     }
   });
 
-  test('a URL or header lines of more than 16 KiB are answered with 431', async () => {
+  test('returns 431 for a URL or headers larger than 16 KiB', async () => {
     const lines = Object.fromEntries(Array.from({ length: 5000 }, (_, index) => [`X-${index}`, 'y']));
     const heads = [
       requestHead('GET', '/api2/json/version', lines),
@@ -270,7 +270,7 @@ describe('the rules of the public API', () => {
     await expectQuickAnswer();
   });
 
-  test('deeply nested JSON without a login is refused, and everybody else keeps the connection', async () => {
+  test('rejects deeply nested JSON from an unauthenticated client without crashing the gateway', async () => {
     const gateway = (await nodeProcesses())[1];
     const body = `{"username":${'['.repeat(5000)}${']'.repeat(5000)}}`;
     const connection = await openRaw(node.port);
@@ -287,7 +287,7 @@ describe('the rules of the public API', () => {
     '/assets/..%5c..%5cetc/passwd',
     '/%00',
     '//etc/passwd',
-  ])('the path %s reaches no file of the node', async (path) => {
+  ])('does not serve host files for the path %s', async (path) => {
     const connection = await openRaw(node.port);
     connection.socket.write(requestHead('GET', path, { Connection: 'close' }));
     expect(await connection.closed(5)).not.toMatch(/root:.*:0:0:/);

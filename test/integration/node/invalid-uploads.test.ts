@@ -53,8 +53,8 @@ async function uploadFailure(fileName: string, fields: Readonly<Record<string, s
   return exitstatus;
 }
 
-describe('an upload', () => {
-  test('that is right arrives whole (so the failures below fail for their own reason)', async () => {
+describe('upload', () => {
+  test('stores a valid file intact (baseline for the failure tests)', async () => {
     const fields = { content: 'iso', checksum: isoSha256, 'checksum-algorithm': 'sha256' };
     const answer = await admin.upload(upload, 'right.iso', isoContent, fields);
     expect(answer.status).toBe(200);
@@ -63,7 +63,7 @@ describe('an upload', () => {
     expect(await readFile(join(node.dataDir, 'storage/template/iso/right.iso'))).toEqual(isoContent);
   });
 
-  test('with a wrong checksum fails and keeps no file', async () => {
+  test('rejects a wrong checksum and keeps no file', async () => {
     const text = await uploadFailure('wrong.iso', {
       content: 'iso',
       checksum: isoSha256.replace(/^./, (digit) => (digit === '0' ? '1' : '0')),
@@ -73,7 +73,7 @@ describe('an upload', () => {
     await nothingLeft(node, before);
   });
 
-  test('with half of a checksum fails before the file is sent', async () => {
+  test('rejects a checksum that is too short or has no algorithm', async () => {
     expect(await uploadFailure('half.iso', { content: 'iso', checksum: isoSha256 })).toMatch(
       /checksum-algorithm/,
     );
@@ -82,7 +82,7 @@ describe('an upload', () => {
     await nothingLeft(node, before);
   });
 
-  test('that says it is complete but lacks the end of its body is refused', async () => {
+  test('rejects a truncated multipart body that matches its Content-Length', async () => {
     const { contentType, body } = multipartOf(
       { content: 'iso' },
       { field: 'filename', fileName: 'cut.iso', content: isoContent },
@@ -102,7 +102,7 @@ describe('an upload', () => {
     await nothingLeft(node, before);
   });
 
-  test('that is broken off in the middle leaves no rest', async () => {
+  test('removes the partial file when the client disconnects', async () => {
     const { contentType, body } = multipartOf(
       { content: 'iso' },
       { field: 'filename', fileName: 'broken.iso', content: Buffer.alloc(8 * 1024 * 1024, 7) },
@@ -127,7 +127,7 @@ describe('an upload', () => {
     await admin.call('DELETE', `${node.path}/storage/local/content/local:iso/broken.iso`, { delay: 10 });
   });
 
-  test('without login is refused before its file is sent', async () => {
+  test('rejects an unauthenticated request before the file is sent', async () => {
     const { contentType, body } = multipartOf(
       { content: 'iso' },
       { field: 'filename', fileName: 'nobody.iso', content: isoContent },
@@ -144,7 +144,7 @@ describe('an upload', () => {
     await nothingLeft(node, before);
   });
 
-  test('into a storage without that content says which contents there are', async () => {
+  test('names the storage and content type when the storage does not allow that content', async () => {
     const path = await mkdtemp('/tmp/rysec-');
     await node.addStorage({ type: 'dir', storage: 'second', path, content: 'images' });
     const text = await uploadFailure('stray.iso', { content: 'iso' }, `${node.path}/storage/second/upload`);
@@ -155,7 +155,7 @@ describe('an upload', () => {
     await nothingLeft(node, before);
   });
 
-  test('of a name that is taken leaves the first file alone', async () => {
+  test('rejects a name that already exists and keeps the existing file', async () => {
     const text = await uploadFailure('right.iso', { content: 'iso' });
     expect(text).toMatch(/already exists/);
     await nothingLeft(node, before);
@@ -169,7 +169,7 @@ describe('an upload', () => {
     'a/../../escape.iso',
     'sub\\..\\x.iso',
     '%2e%2e%2fx.iso',
-  ])('under the name %s stays inside its folder', async (fileName) => {
+  ])('does not write outside the target directory for the name %s', async (fileName) => {
     const namings: Record<string, string>[] = [{}, { filename: fileName }];
     for (const naming of namings) {
       const answer = await admin.upload(upload, fileName, isoContent, { content: 'iso', ...naming });
@@ -186,7 +186,7 @@ describe('an upload', () => {
     await nothingLeft(node, before);
   });
 
-  test('cannot name a file of the node as the one that was received', async () => {
+  test('does not let tmpfilename refer to an existing file on the node', async () => {
     const secret = join(node.dataDir, 'initial-admin-password');
     const text = await failureText(admin, 'POST', upload, {
       content: 'iso',
@@ -209,7 +209,7 @@ describe('an upload', () => {
   });
 });
 
-describe('a download', () => {
+describe('download', () => {
   let server: Server;
   let url: string;
 
@@ -238,24 +238,24 @@ describe('a download', () => {
       ...parameters,
     });
 
-  test('with a wrong checksum keeps no file', async () => {
+  test('keeps no file when the checksum is wrong', async () => {
     const text = await download('good.iso', { checksum: '0'.repeat(64), 'checksum-algorithm': 'sha256' });
     expect(text).toMatch(/checksum/i);
     await nothingLeft(node, before);
   });
 
-  test('that ends early keeps no file', async () => {
+  test('keeps no file when the response is truncated', async () => {
     expect(await download('short.iso')).not.toBe('');
     await nothingLeft(node, before);
   });
 
-  test('of what the server does not have says so', async () => {
+  test('reports a 404 from the server', async () => {
     expect(await download('missing.iso')).toMatch(/404/);
     await nothingLeft(node, before);
   });
 });
 
-describe('a volume id', () => {
+describe('volume ID', () => {
   const outside = [
     'local:iso/../../../../etc/passwd',
     'local:../../initial-admin-password',
@@ -267,7 +267,7 @@ describe('a volume id', () => {
     'local:100/vm-100-disk-0.qcow2/../../../../node.json',
   ];
 
-  test.each(outside)('%s reaches nothing outside its storage', async (volid) => {
+  test.each(outside)('%s cannot access files outside its storage', async (volid) => {
     const content = `${node.path}/storage/local/content`;
     const config = await readFile(join(node.dataDir, 'node.json'), 'utf8');
     for (const name of [volid, encodeURIComponent(volid)]) {
@@ -286,7 +286,7 @@ describe('a volume id', () => {
     await nothingLeft(node, before);
   });
 
-  test('with a path instead of a volume is for root only', async () => {
+  test('cannot be a host path unless the caller is root', async () => {
     const file = join(node.dataDir, 'outside.raw');
     await writeFile(file, Buffer.alloc(1024));
     const text = await failureText(admin, 'POST', `${node.path}/qemu`, { vmid: 900, scsi0: file });

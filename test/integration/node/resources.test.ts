@@ -49,7 +49,7 @@ async function user(name: string, roles: Readonly<Record<string, string>>): Prom
 const rows = (session: ApiSession, type?: string) => session.get<Row[]>('/cluster/resources', { type });
 const vmids = (list: readonly Row[]) => list.map((row) => row.vmid).filter((vmid) => vmid !== undefined);
 
-test('an administrator sees all, filtered by type, in both formats, plain and compressed', async () => {
+test('lists all resources for an administrator, with type filter, JSON or ExtJS format and gzip', async () => {
   const all = await rows(admin);
   expect(vmids(all).length).toBe(count);
   expect(all.some((row) => row.type === 'node') && all.some((row) => row.type === 'storage')).toBe(true);
@@ -70,7 +70,7 @@ test('an administrator sees all, filtered by type, in both formats, plain and co
   }
 });
 
-test('a change shows in the next answer', async () => {
+test('reflects a change in the next response', async () => {
   const names = async () => new Map((await rows(admin, 'vm')).map((row) => [row.vmid, row.name]));
   const before = await names();
   for (const name of ['renamed-once', 'renamed-twice']) {
@@ -83,7 +83,7 @@ test('a change shows in the next answer', async () => {
   expect((await names()).has(firstVmid + count - 1)).toBe(false);
 });
 
-test('others see what their rules allow, and no more once these change', async () => {
+test("filters resources by the user's permissions and applies ACL changes immediately", async () => {
   const one = await user('one', { [`/vms/${firstVmid}`]: 'PVEVMUser' });
   expect(vmids(await rows(one))).toEqual([firstVmid]);
   const nobody = await user('nobody', {});

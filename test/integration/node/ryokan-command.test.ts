@@ -119,8 +119,8 @@ async function refused(outcome: Promise<Outcome>, text: string, data?: string): 
   if (data) expect(existsSync(data)).toBe(false);
 }
 
-describe('up, status, down', () => {
-  test('detached: from nothing to an answer, again, and down', async () => {
+describe('up, status and down', () => {
+  test('starts a detached node, reports its status, rejects a second start and shuts it down', async () => {
     const data = newData();
     const first = await command([...(await upArgs(data)), '--detach']);
     expect(first.stderr).not.toContain('ryokan: the daemon');
@@ -155,7 +155,7 @@ describe('up, status, down', () => {
     expect((await command(['down', '--data', data])).stdout).toContain('no node runs');
   });
 
-  test('a second start uses the stored settings, takes seconds, and asks neither apt nor the network', async () => {
+  test('restarts within seconds from the stored settings without calling apt or npm', async () => {
     const data = newData();
     const args = await upArgs(data);
     await command([...args, '--detach']);
@@ -174,7 +174,7 @@ describe('up, status, down', () => {
     await refused(command(['up', '--data', data, '--node', 'other']), "belongs to node 'pve1'");
   });
 
-  test('in the foreground: the process is the daemon, and Ctrl-C ends it', async () => {
+  test('runs the daemon in the foreground and exits on Ctrl-C', async () => {
     const data = newData();
     const child: ChildProcess = spawn(ryokan, await upArgs(data), { stdio: ['ignore', 'pipe', 'pipe'] });
     let output = '';
@@ -193,7 +193,7 @@ describe('up, status, down', () => {
 
   // This test can be flaky under heavy load (1 of 11 runs failed, at a load average of 7 on 2 cores), so the
   // assertion message includes each command's stderr.
-  test('two at the same moment on the same data: one runs, the other says so', async () => {
+  test('starts one node and rejects the other attempts when starts race on one data directory', async () => {
     const data = newData();
     const calls = [await upArgs(data), await upArgs(data), await upArgs(data)];
     const outcomes = await Promise.all(calls.map((args) => command([...args, '--detach'])));
@@ -207,7 +207,7 @@ describe('up, status, down', () => {
     expect(existsSync(join(data, 'pki'))).toBe(true);
   });
 
-  test('a first start that was killed on its way does not stand in the way of the next', async () => {
+  test('starts despite files left by a first start that was killed', async () => {
     const data = newData();
     mkdirSync(join(data, 'run'), { recursive: true });
     mkdirSync(join(data, 'pki'));
@@ -217,7 +217,7 @@ describe('up, status, down', () => {
     expect(outcome.code, outcome.stderr).toBe(0);
   });
 
-  test('a daemon that dies is found dead, and starts again', async () => {
+  test('reports a killed daemon as not running and starts it again', async () => {
     const data = newData();
     await command([...(await upArgs(data)), '--detach']);
     const { pid } = JSON.parse((await command(['status', '--data', data, '--output-format', 'json'])).stdout);
@@ -234,7 +234,7 @@ describe('up, status, down', () => {
   });
 });
 
-test('a checkout in a home folder that only its owner may enter', async () => {
+test('starts from a checkout in a home directory that only its owner can access', async () => {
   const home = join(folder, 'private');
   mkdirSync(join(home, 'ryokan'), { recursive: true });
   chmodSync(home, 0o700);
@@ -248,7 +248,7 @@ test('a checkout in a home folder that only its owner may enter', async () => {
   expect(page).toContain('<title>');
 });
 
-test('guests outlive the node; down says so, and --guests shuts them down first', async () => {
+test('down leaves guests running and reports them, while down --guests shuts them down first', async () => {
   const data = newData();
   const facts = async () =>
     JSON.parse((await command(['status', '--data', data, '--output-format', 'json'])).stdout);
@@ -300,7 +300,7 @@ describe('--with-nat-bridge', () => {
   });
   afterAll(() => lab.close());
 
-  test('makes vmbr0 once; it stays for running guests when the node goes down, and goes by command', async () => {
+  test('creates vmbr0 once, keeps it while the node is down and removes it on request', async () => {
     const data = newData();
     const args = [...(await upArgs(data)), '--detach', '--with-nat-bridge'];
     const first = await command(args, {}, inside);
@@ -317,7 +317,7 @@ describe('--with-nat-bridge', () => {
     await command(['down', '--data', data], {}, inside);
   });
 
-  test('is taken back when the start fails', async () => {
+  test('rolls back the bridge when the start fails', async () => {
     const data = newData();
     const args = [...(await upArgs(data)), '--detach', '--with-nat-bridge'];
     const outcome = await command(args, { RYOKAN_LOG_LEVEL: 'nonsense' }, inside);
@@ -327,7 +327,7 @@ describe('--with-nat-bridge', () => {
     expect(await lab.inside('host', 'nft', 'list', 'ruleset')).toBe('');
   });
 
-  test('leaves a bridge of the host alone', async () => {
+  test('leaves an existing host bridge unchanged', async () => {
     await lab.inside('host', 'ip', 'link', 'add', 'vmbr0', 'type', 'bridge');
     const data = newData();
     const outcome = await command([...(await upArgs(data)), '--detach', '--with-nat-bridge'], {}, inside);
@@ -338,8 +338,8 @@ describe('--with-nat-bridge', () => {
   });
 });
 
-describe('a start that fails', () => {
-  test('in a new data folder: says why and leaves nothing', async () => {
+describe('failed start', () => {
+  test('reports the cause and removes a newly created data directory', async () => {
     const data = newData();
     const args = [...(await upArgs(data)), '--detach'];
     const { code, stderr, stdout } = await command(args, { RYOKAN_LOG_LEVEL: 'nonsense' });
@@ -350,7 +350,7 @@ describe('a start that fails', () => {
     expect(existsSync(data)).toBe(false);
   });
 
-  test('in one with content: keeps it as it was', async () => {
+  test('leaves an existing data directory unchanged', async () => {
     const data = newData();
     const args = [...(await upArgs(data)), '--detach'];
     await command(args);
@@ -367,7 +367,7 @@ describe('a start that fails', () => {
   });
 });
 
-describe('refusals, one clear line each, nothing half done', () => {
+describe('precondition errors', () => {
   let blocker: Server;
   let blockedPort = 0;
 
@@ -379,7 +379,7 @@ describe('refusals, one clear line each, nothing half done', () => {
   });
   afterAll(() => blocker.close());
 
-  test('port taken, with who has it', async () => {
+  test('rejects a port that is in use and names the process that holds it', async () => {
     const data = newData();
     const args = ['up', '--data', data, '--listen', '127.0.0.1', '--port', String(blockedPort)];
     await refused(command(args), `port ${blockedPort} is taken by`, data);
@@ -397,12 +397,12 @@ describe('refusals, one clear line each, nothing half done', () => {
     [['--wrong'], "Unknown option '--wrong'"],
     [['stray'], 'Unexpected argument'],
     [['--data'], "Option '--data <value>' argument missing"],
-  ])('%j', async (args, text) => {
+  ])('rejects the arguments %j', async (args, text) => {
     const data = newData();
     await refused(command(['up', '--data', data, ...args]), text, data);
   });
 
-  test('a folder with other files keeps its owner and mode', async () => {
+  test('rejects a directory that contains other files and leaves it unchanged', async () => {
     const data = newData();
     mkdirSync(data, { mode: 0o755 });
     writeFileSync(join(data, 'thesis.txt'), 'years of work');
@@ -412,26 +412,26 @@ describe('refusals, one clear line each, nothing half done', () => {
     await refused(command(['up', '--data', join(data, 'thesis.txt', 'x')]), 'cannot be the data folder');
   });
 
-  test('a path too long for sockets', async () => {
+  test('rejects a data directory path that is too long for Unix sockets', async () => {
     const data = join(folder, 'a'.repeat(100));
     await refused(command(['up', '--data', data]), 'bytes too long', data);
   });
 
-  test('a data folder that the users of gateway and guests cannot reach', async () => {
+  test('rejects a data directory that the gateway and guest users cannot access', async () => {
     const home = join(folder, 'home');
     mkdirSync(home, { mode: 0o700 });
     const data = join(home, 'n');
     await refused(command(['up', '--data', data]), `${home} lets its owner in only`, data);
   });
 
-  test('a broken node.json', async () => {
+  test('rejects a malformed node.json', async () => {
     const data = newData();
     mkdirSync(data);
     writeFileSync(join(data, 'node.json'), '{"node": ');
     await refused(command(['up', '--data', data]), 'node.json is not JSON');
   });
 
-  test('no space', async () => {
+  test('rejects a file system with too little free space', async () => {
     const mount = join(folder, 'small');
     mkdirSync(mount);
     const script = `mount -t tmpfs -o size=64m none ${mount} && exec "$@"`;
@@ -448,7 +448,7 @@ describe('refusals, one clear line each, nothing half done', () => {
     await refused(command(args, {}, inside), 'MiB are free on the file system of');
   });
 
-  test('no root', async () => {
+  test('requires root for up and down but not for status', async () => {
     const nobody = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
     const data = newData();
     await refused(command(['up', '--data', data], {}, nobody), "'up' needs root: sudo", data);
@@ -459,7 +459,7 @@ describe('refusals, one clear line each, nothing half done', () => {
   test.each([
     ['v18.19.0', 'found: v18.19.0'],
     ['v20.8.1', 'found: v20.8.1'],
-  ])('Node.js %s', async (version, text) => {
+  ])('rejects Node.js %s', async (version, text) => {
     const bin = join(folder, `bin-${version}`);
     mkdirSync(bin);
     writeFileSync(join(bin, 'node'), `#!/bin/sh\necho ${version}\n`, { mode: 0o755 });
@@ -473,7 +473,7 @@ describe('refusals, one clear line each, nothing half done', () => {
     expect((await outcome).stderr).toContain('nodejs.org');
   });
 
-  test('a Node.js that does not run is no reason to install another', async () => {
+  test('reports a Node.js binary that fails to run instead of installing another', async () => {
     const bin = join(folder, 'bin-broken');
     mkdirSync(bin);
     writeFileSync(join(bin, 'node'), '#!/bin/sh\necho "cannot allocate memory" >&2\nexit 1\n', {
@@ -489,7 +489,7 @@ describe('refusals, one clear line each, nothing half done', () => {
     expect(existsSync(aptCalls())).toBe(false);
   });
 
-  test('an unknown command', async () => {
+  test('rejects an unknown command', async () => {
     const { code, stderr } = await command(['nonsense']);
     expect(code).toBeGreaterThan(0);
     expect(stderr).toContain('nonsense');

@@ -61,7 +61,7 @@ async function leftovers(): Promise<string[]> {
   return files.filter((name) => /\.(iso|raw|qcow2)$|\.staging-|spool\/./.test(name));
 }
 
-test('a UPID names node, process, times, type, id and user; the task is visible at once', async () => {
+test('a UPID encodes node, PID, start times, type, ID and user, and the task is visible immediately', async () => {
   const upid = await admin.call<string>('POST', `${node.path}/qemu`, { vmid: 150, memory: 32 });
   const [, name, pid, pstart, start, type, id, user, end] = upid.split(':');
   expect([name, type, id, user, end]).toEqual([node.name, 'qmcreate', '150', 'admin@pve', '']);
@@ -77,7 +77,7 @@ test('a UPID names node, process, times, type, id and user; the task is visible 
   expect(listed[0]).toMatchObject({ upid, status: 'OK' });
 });
 
-test('an aborted task ends as failed and leaves nothing', async () => {
+test('an aborted task fails and leaves no files behind', async () => {
   const upid = await startSlow('abort.iso');
   await waitFor(async () => (await running(upid)) || undefined, { timeout: 5, what: 'the task to run' });
   expect(await admin.call('DELETE', `${node.path}/tasks/${upid}`)).toBeNull();
@@ -87,7 +87,7 @@ test('an aborted task ends as failed and leaves nothing', async () => {
   expect(await leftovers()).toEqual([]);
 });
 
-test('a task outlives a restart of the daemon, and can be followed and stopped afterwards', async () => {
+test('a task survives a daemon restart and can still be queried and stopped', async () => {
   const upid = await startSlow('outlive.iso');
   await node.down();
   await node.up();
@@ -97,7 +97,7 @@ test('a task outlives a restart of the daemon, and can be followed and stopped a
   expect(await leftovers()).toEqual([]);
 });
 
-test('a task that ended while the daemon was down is known as ended', async () => {
+test('a task that died while the daemon was down is reported as failed', async () => {
   const upid = await startSlow('meanwhile.iso');
   await node.down();
   process.kill(pidOf(upid), 'SIGKILL');
@@ -107,7 +107,7 @@ test('a task that ended while the daemon was down is known as ended', async () =
   expect(await leftovers()).toEqual([]);
 });
 
-test('a killed worker: the task failed, locks are free, half-made volumes are gone', async () => {
+test('killing a worker fails the task, releases its locks and removes partial volumes', async () => {
   const upid = await startSlow('killed.iso');
   await waitFor(async () => ((await leftovers()).length > 0 ? true : undefined), {
     timeout: 10,
@@ -124,7 +124,7 @@ test('a killed worker: the task failed, locks are free, half-made volumes are go
   await admin.taskEnd(again, 15);
 });
 
-test('a killed creation gives the VMID and its disks back', async () => {
+test('killing a VM creation task releases the VMID and removes its disks', async () => {
   for (let round = 0; round < 5; round++) {
     const upid = await admin.call<string>('POST', `${node.path}/qemu`, {
       vmid: 160,
@@ -150,7 +150,7 @@ test('a killed creation gives the VMID and its disks back', async () => {
   }
 });
 
-test('logs are read in pieces, with the total beside', async () => {
+test('task logs are paginated and include the total line count', async () => {
   const [last] = await admin.get<{ upid: string }[]>(`${node.path}/tasks`, { limit: 1 });
   const upid = last?.upid ?? '';
   const answer = await admin.answer('GET', `${node.path}/tasks/${upid}/log`, { start: 0, limit: 1 });
@@ -172,7 +172,7 @@ test('logs are read in pieces, with the total beside', async () => {
   expect(JSON.parse(unknown.body.toString()).errors.upid).toBe('no such task');
 });
 
-test('the task list filters and counts', async () => {
+test('the task list can be filtered and limited, and the daemon log omits the admin password', async () => {
   const failed = await admin.get<{ status: string }[]>(`${node.path}/tasks`, { errors: 1 });
   expect(failed.length).toBeGreaterThan(3);
   expect(failed.every((row) => row.status !== 'OK')).toBe(true);

@@ -36,7 +36,7 @@ interface Status {
   readonly pid?: number;
 }
 
-describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : ''}`, () => {
+describe.skipIf(missing !== undefined)(`upgrade${missing ? ' (${missing})' : ''}`, () => {
   beforeAll(async () => {
     const [checkout, folder] = await Promise.all([oldRelease(testCacheDir()), unpackOldData()]);
     root = folder;
@@ -70,7 +70,7 @@ describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : 
     if (root) await rm(root, { recursive: true, force: true });
   });
 
-  test('leaves guests running and browsers logged in', async () => {
+  test('keeps guests running and sessions valid', async () => {
     for (const [guest, pid] of pids) {
       const status = await admin.get<Status>(`${node.path}/${guest}/status/current`);
       expect(status, guest).toMatchObject({ status: 'running', pid });
@@ -81,7 +81,7 @@ describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : 
     browser.close();
   });
 
-  test('a guest of the old build gets and loses a disk, and has snapshots with memory', async () => {
+  test('hotplugs disks and takes memory snapshots of VMs started by the old build', async () => {
     await admin.run('POST', vm(106, '/config'), { scsi1: 'local:1' });
     expect(await pending(106)).toEqual([]);
     await admin.run('POST', vm(106, '/config'), { delete: 'scsi1' });
@@ -92,7 +92,7 @@ describe.skipIf(missing !== undefined)(`an upgrade${missing ? ` (${missing})` : 
     await shows(100, /CU CU /);
   });
 
-  test('guests of the old build stop and start', async () => {
+  test('stops and restarts guests started by the old build', async () => {
     for (const guest of ['qemu/100', 'lxc/202']) {
       const status = `${node.path}/${guest}/status`;
       await admin.run('POST', `${status}/${guest === 'lxc/202' ? 'shutdown' : 'stop'}`);

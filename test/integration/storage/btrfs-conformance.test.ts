@@ -71,4 +71,8 @@ async function subject(properties: Record<string, string> = {}): Promise<Conform
 }
 
 driverConformance('btrfs', () => subject());
-driverConformance('btrfs, subvolumes first', () => subject({ format: 'subvol', nocow: '1' }), [imageChecks]);
+driverConformance(
+  'btrfs with subvol as the default format',
+  () => subject({ format: 'subvol', nocow: '1' }),
+  [imageChecks],
+);

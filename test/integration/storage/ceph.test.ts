@@ -41,12 +41,12 @@ const createDriver = (): StorageDriver => {
 };
 
 it(
-  'keeps disks, snapshots and linked clones in a pool',
+  'stores disks, snapshots and linked clones in a pool',
   () => keepsDisks(storageSubject(createDriver, async () => {})),
   60_000,
 );
 
-it('shuts out a program that still has a disk open, and lets the next one write at once', async () => {
+it('fences a client that still has the disk open and lets the next client write immediately', async () => {
   const driver = createDriver();
   await driver.activate();
   const disk = await driver.allocate({ vmid: 102, format: 'raw', size: 4 * mib });
@@ -69,7 +69,7 @@ it('shuts out a program that still has a disk open, and lets the next one write 
   await driver.remove(disk);
 }, 60_000);
 
-it('keeps encrypted disks encrypted in snapshots and clones, each with the key of its guest', async () => {
+it('keeps snapshots and clones of an encrypted disk encrypted, each with the key of its guest', async () => {
   const store = new MemoryStore();
   const text = `rbd: ceph\n\tpool disks\n\tmonhost ${cluster.monitor}\n\tcontent images\n`;
   const keyring = { path: 'priv/ceph/ceph.keyring', text: cluster.keyring };
@@ -107,7 +107,7 @@ it('keeps encrypted disks encrypted in snapshots and clones, each with the key o
   expect(bytes).not.toContain('41 41 41 41');
 }, 60_000);
 
-it('says in time that a cluster does not respond', async () => {
+it('reports the storage as offline when the cluster does not respond', async () => {
   const driver = createDriver();
   await driver.activate();
   await cluster.stop();

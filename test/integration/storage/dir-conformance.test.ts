@@ -31,7 +31,9 @@ async function subject(properties: Record<string, string> = {}): Promise<Conform
 }
 
 driverConformance('dir', () => subject());
-driverConformance('dir, qcow2 first', () => subject({ format: 'qcow2', preallocation: 'metadata' }));
-driverConformance('dir, snapshots as layers', () =>
+driverConformance('dir with qcow2 as the default format', () =>
+  subject({ format: 'qcow2', preallocation: 'metadata' }),
+);
+driverConformance('dir with snapshots as volume chains', () =>
   subject({ format: 'qcow2', 'snapshot-as-volume-chain': '1' }),
 );

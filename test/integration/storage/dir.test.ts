@@ -48,7 +48,7 @@ async function leftovers(path: string): Promise<string[]> {
   return names.filter((name) => (name.split('/').at(-1) ?? '').startsWith('.'));
 }
 
-test('a file from another file system is copied, and gone there', async (context) => {
+test('adopts a file from another file system by copying it and deleting the source', async (context) => {
   context.skip(refusal !== undefined, refusal);
   const driver = storageAt(mounted);
   await driver.activate();
@@ -65,7 +65,7 @@ test('a file from another file system is copied, and gone there', async (context
   expect(await leftovers(mounted)).toEqual([]);
 });
 
-test('a full file system refuses, keeps the source and leaves no part', async (context) => {
+test('fails with no-space on a full file system, keeps the source and leaves no partial file', async (context) => {
   context.skip(refusal !== undefined, refusal);
   const driver = storageAt(mounted, { preallocation: 'full' });
   await driver.activate();
@@ -83,7 +83,7 @@ test('a full file system refuses, keeps the source and leaves no part', async (c
   expect(await leftovers(mounted)).toEqual([]);
 });
 
-test('a storage that must be mounted is offline without its file system', async (context) => {
+test('reports an is_mountpoint storage as offline when nothing is mounted', async (context) => {
   context.skip(refusal !== undefined, refusal);
   const driver = storageAt(mounted, { is_mountpoint: 'yes' });
   await driver.activate();
@@ -97,7 +97,7 @@ test('a storage that must be mounted is offline without its file system', async 
   expect(image).toBe('100/vm-100-disk-0.raw');
 });
 
-test('the user of guests opens images and reads ISOs, and finds nothing else', async () => {
+test('lets the guest user write images and read ISOs, but access nothing else', async () => {
   const path = join(folder, 'users');
   const driver = storageAt(path);
   await driver.activate();
@@ -120,7 +120,7 @@ test('the user of guests opens images and reads ISOs, and finds nothing else', a
   expect(await asGuest('touch', join(path, 'images/100/vm-100-disk-9.raw'))).toBe(false);
 });
 
-test('many processes never get the same name, and one killed midway leaves no volume', async () => {
+test('allocates unique names across processes and leaves no volume when one is killed', async () => {
   const path = join(folder, 'processes');
   await mkdir(path);
   const script = join(folder, 'allocate.mjs');

@@ -42,7 +42,7 @@ async function io(volid: string, command: string): Promise<string> {
   return (await run('qemu-io', args)).stdout;
 }
 
-it('keeps a disk unreadable on its storage, and gives it with its data to another guest', async () => {
+it('stores a disk encrypted and keeps its data when it is reassigned to another guest', async () => {
   const volid = await storage.allocate('local', { vmid: 100, format: 'luks', size: 8 * mib });
   expect(volid).toBe('local:100/vm-100-disk-0.luks');
   expect((await storage.info(volid)).size).toBe(8 * mib);
@@ -69,7 +69,7 @@ it('keeps a disk unreadable on its storage, and gives it with its data to anothe
   await expect(attempt).rejects.toThrow(/Invalid password/);
 }, 60_000);
 
-it('sends a disk decrypted unless its snapshots come along, which open for the same guest alone', async () => {
+it('sends a disk decrypted, or encrypted with its snapshots for the same guest only', async () => {
   // Fakes a backend that has its own stream format, as ZFS does.
   const dir = storageTypes.dir as StorageType;
   const create: DriverFactory = (config, host) => {
@@ -125,7 +125,7 @@ async function inGuest(vmid: number, disk: string, command: string): Promise<voi
   expect(said).not.toMatch(/fail|error|invalid/i);
 }
 
-it('follows a guest through clone, move, backup and restore, and its key is seen nowhere', async () => {
+it('keeps disks encrypted through clone, move, backup and restore without exposing the key', async () => {
   node = await startNode();
   admin = await node.admin();
   const qemu = (vmid: number, path = '') => `${node?.path}/qemu/${vmid}${path}`;

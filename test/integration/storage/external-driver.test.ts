@@ -30,12 +30,12 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-it('is loaded by the name of its package; one that is missing is told', () => {
+it('loads a driver by package name and logs a warning for a missing package', () => {
   expect(demandStorageType(storageTypes, 'folder')).toMatchObject({ required: ['path'], fixed: ['path'] });
   expect(problems).toEqual([expect.objectContaining({ package: 'ryokan-storage-missing' })]);
 });
 
-it('serves guests of a node after the steps of the documentation', async () => {
+it('provides guest disks on a node after the documented installation steps', async () => {
   const node = await startNode();
   try {
     const drivers = join(node.dataDir, 'drivers');
@@ -63,7 +63,7 @@ it('serves guests of a node after the steps of the documentation', async () => {
 }, 120_000);
 
 let count = 0;
-driverConformance('from a package', async () => {
+driverConformance('driver from an npm package', async () => {
   const path = join(folder, `disks${++count}`);
   const config = { storage: 'toy', type: 'folder', properties: { path } };
   const make = (): StorageDriver =>

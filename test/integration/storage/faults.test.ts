@@ -87,8 +87,8 @@ async function boot(vmid: number, params: Record<string, unknown>): Promise<Gues
   return shell;
 }
 
-describe('a storage runs full under a running guest', () => {
-  test('the guest is paused, the reason shows, it goes on by itself once there is room, and no write is lost', async () => {
+describe('storage that fills up under a running guest', () => {
+  test('pauses the guest with a warning and resumes it without losing writes once space is free', async () => {
     const path = await addStorage('small', (at) => ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', at]);
     const shell = await boot(400, { scsi0: 'small:0.03125,format=qcow2,cache=writeback,iothread=1' });
     const ballast = join(path, 'ballast');
@@ -124,8 +124,8 @@ describe('a storage runs full under a running guest', () => {
   });
 });
 
-describe('a storage vanishes under a running guest', () => {
-  test('paused or told, as the disk has it; the start afterwards names what is missing', async () => {
+describe('storage that disappears under a running guest', () => {
+  test('applies the error policy of each disk and names the missing storage on the next start', async () => {
     const image = join(mounts, 'ext4.img');
     await run('truncate', ['-s', '256M', image]);
     await run('mkfs.ext4', ['-q', image]);
@@ -155,7 +155,7 @@ describe('a storage vanishes under a running guest', () => {
   });
 });
 
-describe('an image that cannot be opened: the start says why, and leaves nothing behind', () => {
+describe('starting a VM whose image cannot be opened', () => {
   let image: string;
   beforeAll(async () => {
     await create(420, { scsi0: 'local:1' });
@@ -169,7 +169,7 @@ describe('an image that cannot be opened: the start says why, and leaves nothing
     return end.exitstatus;
   }
 
-  test('missing', async () => {
+  test('reports a missing image', async () => {
     await rename(image, `${image}.away`);
     expect(await refusal()).toMatch(
       /^scsi0: volume 'local:420\/vm-420-disk-0\.qcow2' does not exist\. Restore the volume/,
@@ -177,7 +177,7 @@ describe('an image that cannot be opened: the start says why, and leaves nothing
     await rename(`${image}.away`, image);
   });
 
-  test('in use by another program', async () => {
+  test('reports the process that has the image locked', async () => {
     const other = spawn('qemu-io', [image], { stdio: ['pipe', 'pipe', 'ignore'] });
     await new Promise((resolve) => other.stdout.once('data', resolve));
     expect(await refusal()).toMatch(
@@ -189,14 +189,14 @@ describe('an image that cannot be opened: the start says why, and leaves nothing
     await new Promise((resolve) => other.once('exit', resolve));
   });
 
-  test("not the guests' to open", async () => {
+  test('reports that QEMU has no permission to open the image', async () => {
     await chmod(image, 0o600);
     await chown(image, 1, 1);
     expect(await refusal()).toMatch(/scsi0: QEMU has no permission to open '.*'.*uid 1.*chown/);
     await run('chown', ['ryokan-qemu', image]);
   });
 
-  test('damaged, or of another format than its name says', async () => {
+  test('reports an image that is corrupt or not in the format that its name implies', async () => {
     const whole = await readFile(image);
     const file = await open(image, 'r+');
     await file.write(Buffer.from('nonsense'), 0, 8, 0);

@@ -57,7 +57,7 @@ const driver = (name = target) =>
 
 driverConformance('iscsidirect', async () => storageSubject(driver, async () => {}), [lunChecks]);
 
-it('says what is wrong with a target that is not there', async () => {
+it('reports a clear error when the target does not exist', async () => {
   await expect(driver('iqn.2003-01.org.example:other').activate()).rejects.toMatchObject({
     code: 'state',
     message: expect.stringContaining('offers no target'),

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { runTestsOnOwnFiles } from '../../support/lab/user-mode-lab.ts';
 
-it('keep disks, snapshots and clones in a volume group', async () => {
+it('stores disks, snapshots and clones in a volume group', async () => {
   const output = await runTestsOnOwnFiles(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 150 });
   expect(output.trim()).toMatch(/3 passed, 0 failed$/);
 }, 180_000);

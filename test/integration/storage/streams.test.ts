@@ -54,7 +54,7 @@ async function exported(volid: string, format: StreamFormat): Promise<string> {
 
 const isSame = (a: string, b: string) => run('qemu-img', ['compare', '-q', a, b]);
 
-it('brings a disk into another format, with its holes', async () => {
+it('converts a disk to another format and keeps it sparse', async () => {
   const { storage } = services;
   const volid = await storage.allocate('one', { vmid: 100, format: 'qcow2', size: 64 * mib });
   const path = await storage.path(volid);
@@ -69,7 +69,7 @@ it('brings a disk into another format, with its holes', async () => {
   expect((await stat(await storage.path(copy))).blocks * 512).toBeLessThan(5 * mib);
 });
 
-it('takes the snapshots of a qcow2 image along, and refuses one that refers to other files', async () => {
+it('transfers the snapshots of a qcow2 image and rejects an image with a backing file', async () => {
   const { storage } = services;
   const volid = await storage.allocate('one', { vmid: 101, format: 'qcow2', size: 8 * mib });
   const driver = await storage.driver('one');
@@ -107,7 +107,7 @@ it('takes the snapshots of a qcow2 image along, and refuses one that refers to o
   }
 });
 
-it('brings files, and nothing of a stream that ends early', async () => {
+it('transfers files and leaves no volume behind when the stream is truncated', async () => {
   const { storage } = services;
   const source = join(folder, 'source');
   await (await open(source, 'w')).close();

@@ -46,7 +46,7 @@ const kept = async () => [
   ...(await readdir(join(bed.root, 'run'))),
 ];
 
-describe('the catalogue', () => {
+describe('template catalog', () => {
   let server: Server;
   let base: string;
   let files: Map<string, Buffer>;
@@ -99,7 +99,7 @@ describe('the catalogue', () => {
   const fetchOne = (name: string) =>
     bed.task('POST', '/nodes/pve1/aplinfo', { storage: 'local', template: name });
 
-  it('is read, and kept', async () => {
+  it('lists the catalog and keeps the cached copy when an update fails', async () => {
     const { data } = await list();
     expect((data as { template: string }[]).map((one) => one.template)).toEqual([
       ...['good_1.tar.zst', 'old_1.tar.gz', 'wrong_1.tar.gz', 'bare_1.tar.gz'],
@@ -121,7 +121,7 @@ describe('the catalogue', () => {
     expect((await list()).data).toEqual(data);
   });
 
-  it('is plain, too', async () => {
+  it('reads an uncompressed catalog', async () => {
     await choose(`url=${base}/images/aplinfo.dat,keyring=${join(folder, 'keys.gpg')}`);
     expect((await list()).data).toHaveLength(4 + defaults.length);
   });
@@ -146,13 +146,13 @@ describe('the catalogue', () => {
       () => choose(`${base}/images/aplinfo.dat,keyring=/nowhere`),
       /cannot be read/,
     ],
-  ])('that %s is refused', async (_what, change, text) => {
+  ])('rejects an invalid catalog: %s', async (_what, change, text) => {
     await change();
     expect((await list()).reason).toMatch(text);
     expect(await kept()).toEqual([]);
   });
 
-  it('is not needed: Debian and OCI images are always on offer', async () => {
+  it('offers the default Debian and OCI templates when no catalog is configured', async () => {
     await changeOptions(
       bed.services.store,
       'datacenter.cfg',
@@ -171,7 +171,7 @@ describe('the catalogue', () => {
     expect((await fetchOne('nginx_stable.tar')).status).toBe('OK');
   });
 
-  it('downloads with the checksum that it says', async () => {
+  it('verifies downloads against the checksum in the catalog', async () => {
     expect((await fetchOne('good_1.tar.zst')).status).toBe('OK');
     expect((await fetchOne('old_1.tar.gz')).lines.join('\n')).toMatch(/md5 checksum matches/);
     expect(await kept()).toEqual(['good_1.tar.zst', 'old_1.tar.gz']);
@@ -181,7 +181,7 @@ describe('the catalogue', () => {
     expect((await fetchOne('good_1.tar.zst')).status).toMatch(/checksum mismatch/);
   });
 
-  it('refuses what has a wrong checksum, none, or is not on offer', async () => {
+  it('rejects a wrong or missing checksum, an unknown template and an unauthorized user', async () => {
     expect((await fetchOne('wrong_1.tar.gz')).status).toMatch(/checksum mismatch/);
     expect(await kept()).toEqual([]);
     const ask = (name: string, user?: string) =>
@@ -194,7 +194,7 @@ describe('the catalogue', () => {
   });
 });
 
-describe('a registry', () => {
+describe('OCI registry', () => {
   let registry: Registry;
   beforeAll(async () => {
     const layout = join(folder, 'layout');
@@ -203,7 +203,7 @@ describe('a registry', () => {
   });
   afterAll(() => registry.stop());
 
-  it('has tags', async () => {
+  it('lists the tags of a repository', async () => {
     const ask = (reference: string) => bed.call('GET', '/nodes/pve1/query-oci-repo-tags', { reference });
     expect((await ask(`${registry.host}/team/app`)).data).toEqual(['v1']);
     expect((await ask(`${registry.host}/team/none`)).reason).toMatch(/could not be pulled/);
@@ -211,7 +211,7 @@ describe('a registry', () => {
     expect((await ask('UPPER/../x')).errors).toHaveProperty('reference');
   });
 
-  it('and every other address of the node itself is out of reach for whoever does not administer it', async () => {
+  it("does not let a user who is not a node administrator connect to the node's own addresses", async () => {
     const user = 'outside@pve';
     const refused = /no permission to make this node connect/;
     const reference = `${registry.host}/team/app`;
@@ -229,7 +229,7 @@ describe('a registry', () => {
     expect(await kept()).toEqual([]);
   });
 
-  it('is reached from a sandbox without network through the proxy alone', async () => {
+  it('is reachable from a sandbox without network access only through the egress proxy', async () => {
     const fetches = (target: string) =>
       `fetch(${target}).then((r) => r.text()).then(console.log, (e) => console.log(String(e.cause)))`;
     const direct = fetches(`'http://${registry.host}/v2/'`);
@@ -248,7 +248,7 @@ describe('a registry', () => {
     expect(await ask('any', direct)).toMatch(/ECONNREFUSED/);
   });
 
-  it('gives an image that becomes a template', async () => {
+  it('pulls an image as a container template', async () => {
     const path = '/nodes/pve1/storage/local/oci-registry-pull';
     const pulled = await bed.task('POST', path, { reference: `${registry.host}/team/app:v1` });
     expect([pulled.status, pulled.lines.at(-1)]).toEqual(['OK', "created volume 'local:vztmpl/app_v1.tar'"]);

@@ -35,12 +35,12 @@ describe('under TCG', () => {
     expect(String(result.reason)).toMatch(/^a test guest reached 64-bit mode under TCG in \d+ ms$/);
   });
 
-  it.skipIf(!root)('also as a user without rights', async () => {
+  it.skipIf(!root)('the test guest reaches 64-bit mode as an unprivileged user', async () => {
     const result = await testAccelerator({ accelerator: 'tcg', timeout: 10_000, uid: nobody, gid: nobody });
     expect(String(result.reason)).toContain('reached 64-bit mode');
   });
 
-  it('a processor that promises more than there is does not pass', async () => {
+  it('fails for a CPU model that requires unavailable features', async () => {
     const result = await testAccelerator({ accelerator: 'tcg', cpu: 'kvm64,pcid=on,enforce=on' });
     expect(result).toMatchObject({
       accelerator: 'tcg',
@@ -48,7 +48,7 @@ describe('under TCG', () => {
     });
   });
 
-  it('a guest that is too slow is ended and leaves nothing behind', async () => {
+  it('kills a guest that times out and leaves no processes or files behind', async () => {
     const result = await testAccelerator({ accelerator: 'tcg', timeout: 30 });
     expect(String(result.reason)).toContain('did not reach 64-bit mode within 0.03 s');
     expect(testGuests()).toEqual([]);
@@ -69,7 +69,7 @@ describe.skipIf(!kvm)('under KVM', () => {
     expect(testGuests()).toEqual([]);
   });
 
-  it('answers from the kept result at the next start', async () => {
+  it('returns the cached result on the next start', async () => {
     const started = performance.now();
     const again = await loadAccelerator(options());
     expect(performance.now() - started).toBeLessThan(200);
@@ -77,7 +77,7 @@ describe.skipIf(!kvm)('under KVM', () => {
   });
 
   it.skipIf(!root || (kvm && (kvm.mode & 0o006) === 0o006))(
-    'says so when the user may not open it',
+    'reports that the user has no permission to open /dev/kvm',
     async () => {
       const result = await testAccelerator({ uid: nobody, gid: nobody });
       expect(result.accelerator).toBe('tcg');

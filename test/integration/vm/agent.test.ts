@@ -49,8 +49,8 @@ async function startAgent(): Promise<void> {
   await waitFor(async () => existsSync(socket) || undefined, { timeout: 10, what: 'the agent' });
 }
 
-describe('no agent', () => {
-  test('none configured, none in the guest, no VM: each said at once', async () => {
+describe('without a guest agent', () => {
+  test('fails immediately if the agent is not configured, the agent is not running or the VM does not exist', async () => {
     expect((await admin.answer('POST', path(402, '/ping'))).reason).toMatch(
       /^No QEMU guest agent configured/,
     );
@@ -60,17 +60,17 @@ describe('no agent', () => {
     expect((await admin.answer('POST', path(499, '/ping'))).reason).toMatch(/does not exist|not running/);
   });
 
-  test('a channel on which nobody answers is given up, by all that wait for it', async () => {
+  test('times out all concurrent requests when the channel does not respond', async () => {
     const answers = await Promise.all([1, 2].map(() => admin.answer('POST', path(400, '/ping'))));
     for (const answer of answers)
       expect(answer.reason).toMatch(/^QEMU guest agent is not running: no answer/);
   });
 });
 
-describe('an agent', () => {
+describe('with a guest agent', () => {
   beforeAll(startAgent);
 
-  test('answers questions, also many at once', async () => {
+  test('responds to queries, including concurrent ones', async () => {
     expect(await result(admin.call('POST', path(400, '/ping')))).toEqual({});
     expect(await result(admin.get(path(400, '/get-osinfo')))).toMatchObject({ id: 'debian' });
     expect(await result(admin.call('POST', path(400), { command: 'get-host-name' }))).toHaveProperty(
@@ -82,7 +82,7 @@ describe('an agent', () => {
     expect(index.map((one) => one.name)).toEqual(expect.arrayContaining(['exec', 'fstrim', 'suspend-ram']));
   });
 
-  test('runs programs: words, input, exit code, output', async () => {
+  test('runs a command with arguments and stdin, and returns its exit code and output', async () => {
     const { pid } = await admin.call<{ pid: number }>('POST', path(400, '/exec'), {
       command: ['/bin/sh', '-c', 'cat; echo "ü $1" >&2; exit 3', 'sh', 'a b'],
       'input-data': 'from outside',
@@ -103,7 +103,7 @@ describe('an agent', () => {
     expect(JSON.parse(stdout)).toMatchObject({ exitcode: 0, 'out-data': 'hello' });
   });
 
-  test('writes and reads files: text, bytes, parts, what is too long', async () => {
+  test('writes and reads text and binary files, reads ranges and truncates oversized content', async () => {
     const file = guestFile();
     await admin.call('POST', path(400, '/file-write'), { file, content: 'Grüße 旅館\n' });
     expect(await readFile(file, 'utf8')).toBe('Grüße 旅館\n');
@@ -130,7 +130,7 @@ describe('an agent', () => {
     expect(zeros).toMatchObject({ 'bytes-read': 16 * 1024 * 1024, truncated: 1 });
   });
 
-  test('refuses what it does not do, in its own words', async () => {
+  test("returns the agent's error for a blocked command and rejects invalid requests", async () => {
     const freeze = await admin.answer('POST', path(400, '/fsfreeze-freeze'));
     expect([freeze.status, freeze.reason]).toEqual([
       500,
@@ -142,7 +142,7 @@ describe('an agent', () => {
     ).toBe(400);
   });
 
-  test('gets over half a command of somebody else, and is missed when it hangs', async () => {
+  test("recovers from another client's partial command and times out while the agent hangs", async () => {
     const rude = connect(node.guestSocket(400, 'qga'));
     await new Promise<void>((done) => rude.write('{"execute":"guest-pi', () => done()));
     rude.destroy();

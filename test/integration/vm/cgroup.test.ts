@@ -31,7 +31,7 @@ afterAll(() => {
   for (const folder of cgroup.folders) rmdirSync(join(folder, '..'));
 });
 
-test('cpulimit holds a busy process down', async (context) => {
+test('cpulimit throttles a busy process', async (context) => {
   if (!has('cpu')) context.skip('this kernel offers no cpu controller');
   const pid = burn();
   expect(cgroup.apply({ cpulimit: 0.2 })).toEqual([]);
@@ -56,7 +56,7 @@ test('cpulimit holds a busy process down', async (context) => {
   expect((cgroup.stats().throttledMicroseconds ?? 0) - free).toBeLessThan(200_000);
 });
 
-test('affinity reaches the process', async (context) => {
+test('affinity restricts the CPUs that the process may use', async (context) => {
   if (!has('cpuset')) context.skip('this kernel offers no cpuset controller');
   const pid = burn();
   const allowed = () => /^Cpus_allowed_list:\t(.*)$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
@@ -70,7 +70,7 @@ test('affinity reaches the process', async (context) => {
   expect(String(warning)).toContain('affinity');
 });
 
-test('weights, and removal with a process inside', (context) => {
+test('cpuunits sets the weight, and removing the cgroup leaves its process running', (context) => {
   if (!has('cpu')) context.skip('this kernel offers no cpu controller');
   const pid = burn();
   expect(cgroup.apply({ cpuunits: 500 })).toEqual([]);

@@ -46,7 +46,7 @@ async function holds(volid: string | undefined, byte: number): Promise<boolean> 
   return !/verification failed/.test(stdout);
 }
 
-test('a full clone has its own data, addresses and identity', async () => {
+test('a full clone gets its own data, MAC address and UUIDs', async () => {
   await admin.run('POST', `${node.path}/qemu`, {
     vmid: 300,
     name: 'web',
@@ -68,7 +68,7 @@ test('a full clone has its own data, addresses and identity', async () => {
   expect(await holds(clone.scsi0, 0x11)).toBe(true);
 });
 
-test('a running guest is cloned, and nothing of the copy stays in its QEMU', async () => {
+test('cloning a running VM leaves it running with no block jobs behind', async () => {
   await admin.run('POST', qemu(300, '/status/start'));
   await admin.run('POST', qemu(300, '/clone'), { newid: 302 });
   expect(await holds((await config(302)).scsi0, 0x12)).toBe(true);
@@ -78,7 +78,7 @@ test('a running guest is cloned, and nothing of the copy stays in its QEMU', asy
   expect(status.status).toBe('running');
 });
 
-test('a disk moves to another format while the guest runs, and back when it is stopped', async () => {
+test('converts a disk to another format while the VM runs, and back while it is stopped', async () => {
   const source = (await config(300)).scsi0;
   const format = /qcow2/.test(source ?? '') ? 'raw' : 'qcow2';
   await admin.run('POST', qemu(300, '/move_disk'), { disk: 'scsi0', storage: 'local', format });
@@ -109,7 +109,7 @@ test('a disk moves to another format while the guest runs, and back when it is s
   expect(refused.reason).toMatch(/same storage with same format/);
 });
 
-test('limits of a disk hold for its guest, not for its move, and go along', async () => {
+test('moves a disk without being throttled by its I/O limits, and keeps the limits afterwards', async () => {
   const limited = async () => {
     const socket = node.guestSocket(303, 'qmp');
     const objects = (await qmp(socket, 'qom-list', { path: '/objects' })) as { name: string }[];
@@ -143,7 +143,7 @@ test('limits of a disk hold for its guest, not for its move, and go along', asyn
   await admin.run('DELETE', qemu(303));
 });
 
-test('a clone of a snapshot has its disks, on another storage and in another format, and its configuration', async () => {
+test('clones the disks and config of a snapshot to another storage and format', async () => {
   await node.addStorage({
     storage: 'second',
     type: 'dir',
@@ -206,7 +206,7 @@ test('a clone of a snapshot has its disks, on another storage and in another for
   expect(linked.reason).toMatch(/^Linked clone feature is not supported for drive 'scsi0'/);
 });
 
-test('firmware variables of a running guest are copied, moved when it is stopped; the state of a TPM too', async () => {
+test('clones EFI variables from a running VM, moves them when stopped, and clones TPM state only when stopped', async () => {
   await admin.run('DELETE', qemu(330, '/snapshot/then'));
   // Freeze the CPU before its first instruction, so that the EFI variables cannot change between the two
   // copies.
@@ -231,7 +231,7 @@ test('firmware variables of a running guest are copied, moved when it is stopped
   await run('cmp', states);
 });
 
-test('a template has linked clones, 20 at once', async () => {
+test('creates 20 linked clones of a template concurrently', async () => {
   await admin.call('PUT', qemu(300, '/config'), { delete: 'unused0' });
   await admin.run('POST', qemu(300, '/template'));
   const template = await config(300);

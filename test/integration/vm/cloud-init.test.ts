@@ -33,8 +33,8 @@ async function fileInImage(name: string): Promise<string> {
   return (await run('cat', [target])).stdout;
 }
 
-describe('a guest with a cloud-init drive', () => {
-  test('gets its volume when it is made, and its image when it starts', async () => {
+describe('guest with a cloud-init drive', () => {
+  test('allocates the volume on creation and generates the image on start', async () => {
     await admin.run('POST', `${node.path}/qemu`, {
       vmid: 300,
       name: 'web',
@@ -62,7 +62,7 @@ describe('a guest with a cloud-init drive', () => {
     expect(left.filter((name) => name.startsWith('.staging-'))).toEqual([]);
   });
 
-  test('takes a snippet that was written by API, and a new disc while it runs', async () => {
+  test('regenerates the image while running, and uses a snippet written through the API', async () => {
     const path = `${node.path}/storage/local/snippets/web.yaml`;
     const first = await admin.call<{ volid: string; digest: string }>('PUT', path, {
       content: '#cloud-config\nhostname: 旅館\n',
@@ -87,7 +87,7 @@ describe('a guest with a cloud-init drive', () => {
     expect(await fileInImage('/user-data')).toBe('#cloud-config\n');
   });
 
-  test('has snippets that those see who may write them, and hook scripts that root alone writes', async () => {
+  test('shows snippets only to users who may write them, and protects hook scripts and snippets in use', async () => {
     const path = `${node.path}/storage/local/snippets/hook.sh`;
     await admin.call('PUT', path, { content: '#!/bin/sh\n' });
     await node.cli('qm', 'set', '300', '--hookscript', 'local:snippets/hook.sh');
@@ -120,7 +120,7 @@ describe('a guest with a cloud-init drive', () => {
     author.close();
   });
 
-  test('is dumped, compared and made again from the command line', async () => {
+  test('supports the qm cloudinit dump, pending and update commands', async () => {
     const { stdout: user } = await node.cli('qm', 'cloudinit', 'dump', '300', 'user');
     expect(user.trim()).toBe(
       (await admin.get<string>(qemu(300, '/cloudinit/dump'), { type: 'user' })).trim(),
@@ -130,7 +130,7 @@ describe('a guest with a cloud-init drive', () => {
     expect(await fileInImage('/user-data')).toBe('#cloud-config\n');
   });
 
-  test('shows what the image does not know yet', async () => {
+  test('lists changes that are not yet in the image as pending', async () => {
     interface Row {
       readonly key: string;
       readonly value?: string;
@@ -164,7 +164,7 @@ describe('a guest with a cloud-init drive', () => {
     await act(300, 'stop');
   });
 
-  test('loses its volume with the drive', async () => {
+  test('deletes the volume when the drive is removed', async () => {
     await admin.call('PUT', qemu(300, '/config'), { delete: 'ide2' });
     expect(await readdir(imageFolder()).catch(() => [])).toEqual([]);
     expect((await admin.answer('PUT', qemu(300, '/cloudinit'))).reason).toMatch(
@@ -173,7 +173,7 @@ describe('a guest with a cloud-init drive', () => {
     await admin.call('PUT', qemu(300, '/config'), { ide2: 'local:cloudinit' });
   });
 
-  test('has one cloud-init drive, and takes its volume along', async () => {
+  test('rejects a second cloud-init drive and deletes the volume with the guest', async () => {
     const second = await admin.answer('PUT', qemu(300, '/config'), { ide0: 'local:cloudinit' });
     expect(second.reason).toMatch(/already attached|Parameter/);
     await admin.run('DELETE', qemu(300));

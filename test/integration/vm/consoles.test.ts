@@ -62,8 +62,8 @@ const shows = (text: () => string, pattern: RegExp, timeout = 20) =>
     what: () => `${pattern} in ${JSON.stringify(text().slice(-300))}`,
   });
 
-describe('screen', () => {
-  test('the VNC server of the guest answers behind the WebSocket, with password', async () => {
+describe('VNC console', () => {
+  test("proxies the guest's VNC server over the WebSocket with password authentication", async () => {
     const opened = await admin.call<Opened>('POST', `${node.path}/qemu/101/vncproxy`, {
       websocket: 1,
       'generate-password': 1,
@@ -90,7 +90,7 @@ describe('screen', () => {
     expect((await admin.taskEnd(opened.upid, 10)).exitstatus).toBe('OK');
   });
 
-  test('two who open it at the same moment get one password, as QEMU knows only one', async () => {
+  test('returns the same password to concurrent clients, because QEMU supports only one', async () => {
     const ask = () =>
       admin.call<Opened>('POST', `${node.path}/qemu/101/vncproxy`, { websocket: 1, 'generate-password': 1 });
     const [one, two] = await Promise.all([ask(), ask()]);
@@ -98,7 +98,7 @@ describe('screen', () => {
     expect(one.ticket).not.toBe(two.ticket);
   });
 
-  test('tickets hold for one console, one user, one use', async () => {
+  test('accepts a ticket only for its console and user, and only once', async () => {
     const opened = await admin.call<Opened>('POST', `${node.path}/qemu/101/vncproxy`, { websocket: 1 });
     await expect(open(socketUrl(`${node.path}/qemu/100`, opened))).rejects.toThrow('HTTP 403');
     await expect(
@@ -114,7 +114,7 @@ describe('screen', () => {
     await expect(open(socketUrl(`${node.path}/qemu/101`, opened))).rejects.toThrow('HTTP 403');
   });
 
-  test('ends with the session that opened it, with its user and with the right, and not with another session', async () => {
+  test('closes when its session, permission or user is revoked, but not when another session ends', async () => {
     const userid = 'watcher@pve';
     await admin.call('POST', '/access/users', { userid, password: 'watcher-1234' });
     const path = `${node.path}/qemu/101`;
@@ -143,14 +143,14 @@ describe('screen', () => {
     for (const { session } of [one, other, third]) session.close();
   });
 
-  test('a stopped guest has no console', async () => {
+  test('refuses a console for a stopped guest', async () => {
     await admin.run('POST', `${node.path}/qemu`, { vmid: 102, memory: 64 });
     expect((await admin.answer('POST', `${node.path}/qemu/102/vncproxy`)).reason).toBe('VM 102 not running');
   });
 });
 
 describe('terminal', () => {
-  test('the serial console shows the firmware after a reset, and takes input', async () => {
+  test('shows firmware output on the serial console after a reset, and accepts input', async () => {
     const opened = await admin.call<Opened>('POST', `${node.path}/qemu/100/termproxy`);
     const { socket, text } = await open(socketUrl(`${node.path}/qemu/100`, opened));
     socket.send(`${opened.user}:${opened.ticket}\n`);
@@ -163,7 +163,7 @@ describe('terminal', () => {
     socket.close();
   });
 
-  test('a second window takes the serial console over, and the first says so', async () => {
+  test('hands the serial console to a second client and notifies the first', async () => {
     const windows = [];
     for (let count = 0; count < 2; count++) {
       const opened = await admin.call<Opened>('POST', `${node.path}/qemu/100/termproxy`);
@@ -181,7 +181,7 @@ describe('terminal', () => {
     second?.socket.close();
   });
 
-  test('a wrong first line gets nothing', async () => {
+  test('closes the connection without output when the first line has a wrong ticket', async () => {
     const opened = await admin.call<Opened>('POST', `${node.path}/qemu/100/termproxy`);
     const { socket, text } = await open(socketUrl(`${node.path}/qemu/100`, opened));
     const closed = new Promise((done) => socket.once('close', done));
@@ -190,7 +190,7 @@ describe('terminal', () => {
     expect(text()).toBe('');
   });
 
-  test('the node shell asks for a login, in the size of the window', async () => {
+  test('shows a login prompt in the node shell', async () => {
     const opened = await admin.call<Opened>('POST', `${node.path}/termproxy`);
     const { socket, text } = await open(socketUrl(node.path, opened));
     socket.send(`${opened.user}:${opened.ticket}\n`);
@@ -201,7 +201,7 @@ describe('terminal', () => {
 });
 
 describe('events', () => {
-  test('changes arrive as they happen: configuration, resource, task, log', async () => {
+  test('streams config, resource and task events as they happen', async () => {
     let text = '';
     const stream = httpsRequest(`${node.url}/api2/json/cluster/events`, {
       rejectUnauthorized: false,

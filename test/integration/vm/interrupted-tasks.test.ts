@@ -42,8 +42,8 @@ const processesOf = (vmid: number): number[] =>
     .map(Number)
     .filter((pid) => pid > 0 && commandLine(pid).some((one) => one.includes(node.guestSocket(vmid, 'qmp'))));
 
-describe('starts', () => {
-  test('whose worker is killed at any moment leave no process, no pid file, no socket', async () => {
+describe('interrupted VM start', () => {
+  test('leaves no process, pid file or socket when its worker is killed at any point', async () => {
     await create(400, { net0: 'virtio', scsi0: 'local:1' });
     for (let round = 0; round < 10; round++) {
       const upid = await admin.call<string>('POST', qemu(400, '/status/start'));
@@ -59,7 +59,7 @@ describe('starts', () => {
     await admin.run('POST', qemu(400, '/status/stop'));
   }, 120_000);
 
-  test('a QEMU whose pid file was never written is found by the undo of its start', async () => {
+  test('kills QEMU during rollback even if the pid file was never written', async () => {
     const paths = dataPaths(node.dataDir);
     const user = findUser(guestUser);
     const stray = spawn(
@@ -91,7 +91,7 @@ describe('starts', () => {
     expect(existsSync(node.guestSocket(450, 'qmp'))).toBe(false);
   });
 
-  test('undoing a start kills no process that has got its number later', async () => {
+  test('does not kill an unrelated process that has reused the PID', async () => {
     const other = spawn('sleep', ['30'], { stdio: 'ignore' });
     const pid = other.pid ?? 0;
     const undos = new UndoTable();
@@ -105,8 +105,8 @@ describe('starts', () => {
   });
 });
 
-describe('a shutdown that waits for its guest', () => {
-  test('keeps nobody from the console, and can be overruled by a stop', async () => {
+describe('shutdown that is waiting for the guest', () => {
+  test('does not block the console and can be overruled by a stop', async () => {
     await create(401);
     await admin.run('POST', qemu(401, '/status/start'));
     const shutdown = await admin.call<string>('POST', qemu(401, '/status/shutdown'), { timeout: 100 });
@@ -125,8 +125,8 @@ describe('a shutdown that waits for its guest', () => {
   });
 });
 
-describe('a guest that hangs while the daemon starts', () => {
-  test('does not keep the node from starting, and is followed once it answers', async () => {
+describe('guest that hangs while the daemon starts', () => {
+  test('does not prevent the node from starting and is monitored again once it responds', async () => {
     await create(402);
     await admin.run('POST', qemu(402, '/status/start'));
     const { pid } = await status(402);
@@ -154,7 +154,7 @@ describe('a guest that hangs while the daemon starts', () => {
 });
 
 describe('volumes', () => {
-  test('whose forced removal waited for the next start are removed by it', async () => {
+  test('completes a pending forced removal on the next start', async () => {
     await create(403, { scsi0: 'local:1', scsi1: 'local:1' });
     await admin.run('POST', qemu(403, '/status/start'));
     await admin.call('PUT', qemu(403, '/unlink'), { idlist: 'scsi1', force: 1 });
@@ -165,7 +165,7 @@ describe('volumes', () => {
     await admin.run('POST', qemu(403, '/status/stop'));
   });
 
-  test('that wait for the next start go with their guest', async () => {
+  test('deletes pending volumes together with their guest', async () => {
     await admin.run('POST', qemu(403, '/status/start'));
     await admin.call('PUT', qemu(403, '/config'), { scsi2: 'local:1' });
     await admin.run('POST', qemu(403, '/status/stop'));
@@ -174,7 +174,7 @@ describe('volumes', () => {
     expect(await volumesOf(403)).toEqual([]);
   });
 
-  test('attached again and then "removed" as unused disks stay', async () => {
+  test('keeps a reattached volume when its former unused entry is deleted', async () => {
     await create(404, { scsi0: 'local:1' });
     const { scsi0 = '' } = await admin.get<Record<string, string>>(qemu(404, '/config'));
     await admin.call('PUT', qemu(404, '/config'), { delete: 'scsi0' });
@@ -185,7 +185,7 @@ describe('volumes', () => {
   });
 });
 
-test('a start removes what a killed gateway has received in part, and says to everybody where it answers', async () => {
+test('node startup removes partial uploads and writes a world-readable ready file', async () => {
   const rest = join(node.dataDir, 'spool/pveupload-0123456789abcdef');
   writeFileSync(rest, 'half of a file');
   await node.down();
@@ -196,7 +196,7 @@ test('a start removes what a killed gateway has received in part, and says to ev
   expect(readFileSync(ready, 'utf8')).toContain(node.name);
 });
 
-test('a certificate that does not fit its key is made anew', async () => {
+test('node startup regenerates a certificate that does not match its key', async () => {
   await node.down();
   const key = join(node.dataDir, 'pki/node.key');
   writeFileSync(key, readFileSync(join(node.dataDir, 'pki/ca.key')));

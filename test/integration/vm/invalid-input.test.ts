@@ -39,8 +39,8 @@ afterAll(async () => {
 const guests = async (): Promise<GuestRow[]> =>
   (await admin.get<GuestRow[]>(qemu)).sort((one, other) => one.vmid - other.vmid);
 
-describe('create', () => {
-  test('of a VMID that is taken is refused, and the guest that has it stays as it is', async () => {
+describe('creating a VM', () => {
+  test('rejects a VMID that is already in use and leaves the existing guest unchanged', async () => {
     const config = await admin.get(`${qemu}/100/config`);
     const { status, message } = await refused(admin, 'POST', qemu, { vmid: 100, scsi0: 'local:1' });
     expect(status).toBe(500);
@@ -63,14 +63,14 @@ describe('create', () => {
     '',
     ' 101',
     '101;',
-  ])('of the VMID %j is refused with a text at this parameter', async (vmid) => {
+  ])('rejects the VMID %j with an error for that parameter', async (vmid) => {
     const { status, errors } = await refused(admin, 'POST', qemu, { vmid });
     expect(status).toBe(400);
     expect(Object.keys(errors)).toEqual(['vmid']);
     expect(await guests()).toHaveLength(1);
   });
 
-  test('with a disk larger than the free space says how much is free', async () => {
+  test('reports the free space when a disk does not fit on the storage', async () => {
     const text = await failureText(admin, 'POST', qemu, { vmid: 101, scsi0: 'local:5000' });
     expect(text).toMatch(/scsi0|local/);
     expect(text).toMatch(/free/);
@@ -78,7 +78,7 @@ describe('create', () => {
     await nothingLeft(node, before);
   });
 
-  test('with more memory than the node has does not end in a running guest', async () => {
+  test('never starts a guest with more memory than the node has', async () => {
     const mebibytes = Math.ceil(totalmem() / 1024 ** 2) * 2;
     const answer = await admin.answer('POST', qemu, { vmid: 101, memory: mebibytes });
     if (answer.status === 200) {
@@ -93,7 +93,7 @@ describe('create', () => {
     expect(await guests()).toHaveLength(1);
   });
 
-  test('with unknown keys names each of them', async () => {
+  test('reports each unknown key by name', async () => {
     const { status, message, errors } = await refused(admin, 'POST', qemu, {
       vmid: 101,
       colour: 'red',
@@ -120,14 +120,14 @@ describe('create', () => {
     ['name', 'two words'],
     ['bios', 'coreboot'],
     ['tags', 'a b<script>'],
-  ])('with %s: %s is refused, and nothing is made', async (key, value) => {
+  ])('rejects %s: %s and creates nothing', async (key, value) => {
     const text = await failureText(admin, 'POST', qemu, { vmid: 101, [key]: value });
     expect(text.length, 'a text that says what is wrong').toBeGreaterThan(5);
     expect(await guests()).toHaveLength(1);
     await nothingLeft(node, before);
   });
 
-  test('of several disks of which the last fails leaves none of the others', async () => {
+  test('removes the disks already created when the last disk fails', async () => {
     const disks = {
       scsi0: 'local:1',
       scsi1: 'local:1',
@@ -140,7 +140,7 @@ describe('create', () => {
     await admin.run('DELETE', `${qemu}/101`);
   });
 
-  test('100 times at once with one VMID succeeds exactly once', async () => {
+  test('lets exactly one of 100 concurrent requests for the same VMID succeed', async () => {
     const answers = await Promise.all(
       Array.from({ length: 100 }, (_, index) =>
         admin.answer('POST', qemu, { vmid: 150, name: `racer${index}`, scsi0: 'local:1' }),
@@ -160,8 +160,8 @@ describe('create', () => {
   });
 });
 
-describe('a change', () => {
-  test('that makes a disk larger than the free space is refused, and the disk keeps its size', async () => {
+describe('updating a VM', () => {
+  test('rejects a new or resized disk that exceeds the free space and keeps the config unchanged', async () => {
     const config = await admin.get<Record<string, unknown>>(`${qemu}/100/config`);
     const size = { disk: 'scsi0', size: '+5000G' };
     expect(await failureText(admin, 'PUT', `${qemu}/100/resize`, size)).toMatch(/free|space/);
@@ -170,7 +170,7 @@ describe('a change', () => {
     await nothingLeft(node, before);
   });
 
-  test('that rests on an old state is refused', async () => {
+  test('rejects a stale digest', async () => {
     const { digest } = await admin.get<{ digest: string }>(`${qemu}/100/config`);
     await admin.call('PUT', `${qemu}/100/config`, { description: 'changed by the first', digest });
     const late = await refused(admin, 'PUT', `${qemu}/100/config`, { description: 'by the second', digest });
@@ -178,7 +178,7 @@ describe('a change', () => {
     expect(await admin.get(`${qemu}/100/config`)).toMatchObject({ description: 'changed by the first' });
   });
 
-  test('with unknown keys changes nothing, not even the known ones', async () => {
+  test('applies none of the keys when one of them is unknown', async () => {
     const config = await admin.get(`${qemu}/100/config`);
     const { status, errors } = await refused(admin, 'PUT', `${qemu}/100/config`, { cores: 4, colour: 'red' });
     expect(status).toBe(400);
@@ -187,7 +187,7 @@ describe('a change', () => {
   });
 });
 
-describe('a corrupt configuration document', () => {
+describe('corrupt config document', () => {
   const damage = ['%%% not a configuration\n\u0001\u0002', 'cores: 2\ncores: 4\n', 'memory 512\n', '[[[\n'];
 
   /** Writes directly to the config database, bypassing the node, as an editor or a faulty program might. */
@@ -200,7 +200,7 @@ describe('a corrupt configuration document', () => {
     }
   }
 
-  test.each(damage)('%j shows its error on its guest, and all others work', async (text) => {
+  test.each(damage)('reports %j as an error on its guest while other guests keep working', async (text) => {
     const path = `nodes/${node.name}/qemu-server/160.conf`;
     await admin.run('POST', qemu, { vmid: 160, name: 'soon-damaged' });
     await writeDocument(path, text);
@@ -227,7 +227,7 @@ describe('a corrupt configuration document', () => {
     await admin.run('DELETE', `${qemu}/160`);
   });
 
-  test('does not keep the node from starting', async () => {
+  test('does not prevent the node from starting', async () => {
     await admin.run('POST', qemu, { vmid: 160 });
     await node.down();
     await writeDocument(`nodes/${node.name}/qemu-server/160.conf`, damage[0] ?? '');

@@ -39,28 +39,28 @@ async function start(): Promise<{ qemu: ChildProcess; qmp: QmpClient }> {
 }
 
 describe('connectQmp', () => {
-  it('waits for the socket of a QEMU that is starting, and knows its version', async () => {
+  it('waits for the socket while QEMU starts and reports the QEMU version', async () => {
     const { qmp } = await start();
     expect(qmp.greeting.version.qemu.major).toBeGreaterThanOrEqual(7);
     const version = await qmp.execute<{ qemu: { major: number } }>('query-version');
     expect(version.qemu).toEqual(qmp.greeting.version.qemu);
   });
 
-  it('says at once when nobody is there', async () => {
+  it('fails immediately when nothing listens on the socket', async () => {
     await expect(connectQmp(socketPath())).rejects.toMatchObject({
       code: 'unavailable',
       message: expect.stringContaining(`cannot connect to '${socketPath()}': nobody listens there`),
     });
   });
 
-  it('gives up waiting in time', async () => {
+  it('stops waiting for the socket when the timeout expires', async () => {
     const started = Date.now();
     const attempt = connectQmp(socketPath(), { timeout: 200, waitForSocket: true });
     await expect(attempt).rejects.toThrow('nobody listens there (waited 200 ms)');
     expect(Date.now() - started).toBeLessThan(1_000);
   });
 
-  it('stops waiting when it is aborted', async () => {
+  it('stops waiting for the socket when the signal is aborted', async () => {
     const stop = new AbortController();
     const attempt = connectQmp(socketPath(), { timeout: 60_000, waitForSocket: true, signal: stop.signal });
     setTimeout(() => stop.abort(), 50);
@@ -70,7 +70,7 @@ describe('connectQmp', () => {
     });
   });
 
-  it('gets over the stale socket of a QEMU that was killed', async () => {
+  it('connects despite a stale socket left by a killed QEMU', async () => {
     const first = await start();
     first.qemu.kill('SIGKILL');
     await first.qmp.closed;
@@ -79,7 +79,7 @@ describe('connectQmp', () => {
     expect(await qmp.execute('query-status')).toMatchObject({ status: 'prelaunch' });
   });
 
-  it('tells a second client that the first one holds the socket', async () => {
+  it('times out with a hint when another client is already connected', async () => {
     await start();
     await expect(connectQmp(socketPath(), { timeout: 300 })).rejects.toThrow(
       /did not greet.*is another client connected\? within \d+ ms/,
@@ -88,7 +88,7 @@ describe('connectQmp', () => {
 });
 
 describe('execute', () => {
-  it('carries the error of QEMU with its class', async () => {
+  it('rejects with the error message and error class from QEMU', async () => {
     const { qmp } = await start();
     await expect(qmp.execute('device_del', { id: 'nothing' })).rejects.toMatchObject({
       name: 'QmpError',
@@ -100,7 +100,7 @@ describe('execute', () => {
     expect(await qmp.execute('query-status')).toMatchObject({ status: 'prelaunch' });
   });
 
-  it('keeps answers apart, large ones too', async () => {
+  it('matches responses to concurrent commands, including large responses', async () => {
     const { qmp } = await start();
     const names = Array.from({ length: 20 }, (_, i) => `object${i}`);
     await Promise.all(names.map((id) => qmp.execute('object-add', { 'qom-type': 'iothread', id })));
@@ -112,7 +112,7 @@ describe('execute', () => {
     expect(types.slice(1)).toEqual(names.map(() => 'iothread'));
   });
 
-  it('rejects what is under way when QEMU dies, and everything after', async () => {
+  it('rejects pending and later commands when QEMU dies', async () => {
     const { qemu, qmp } = await start();
     qemu.kill('SIGSTOP');
     const pending = qmp.execute('query-status');
@@ -125,7 +125,7 @@ describe('execute', () => {
     await expect(qmp.execute('query-status')).rejects.toMatchObject({ code: 'unavailable' });
   });
 
-  it('gives up on a QEMU that does not answer, and goes on afterwards', async () => {
+  it('remains usable after a command times out or is aborted', async () => {
     const { qemu, qmp } = await start();
     qemu.kill('SIGSTOP');
     await expect(qmp.execute('query-status', {}, { timeout: 100 })).rejects.toThrow(
@@ -141,7 +141,7 @@ describe('execute', () => {
 });
 
 describe('events', () => {
-  it('arrive with their time, until the listener leaves', async () => {
+  it('delivers timestamped events until the listener unsubscribes', async () => {
     const { qmp } = await start();
     const seen: string[] = [];
     const leave = qmp.onEvent((event) => {
@@ -158,7 +158,7 @@ describe('events', () => {
     expect(seen).toHaveLength(2);
   });
 
-  it('can be waited for by what they say', async () => {
+  it('resolves a wait on a matching event and rejects other waits when QEMU exits', async () => {
     const { qmp } = await start();
     const where = (event: { data: object }) =>
       'reason' in event.data && event.data.reason === 'host-qmp-quit';
@@ -171,7 +171,7 @@ describe('events', () => {
     await qmp.closed;
   });
 
-  it('that do not come are given up', async () => {
+  it('times out when the expected event does not arrive', async () => {
     const { qmp } = await start();
     await expect(qmp.waitForEvent('STOP', { timeout: 50 })).rejects.toThrow(
       'no event STOP from QEMU within 50 ms',
@@ -183,74 +183,71 @@ const agentProgram = ['/usr/sbin/qemu-ga', '/usr/bin/qemu-ga'].find(existsSync);
 const root = process.getuid?.() === 0;
 
 /** Runs a real agent on a Unix socket, as an unprivileged user so that it cannot harm the test host. */
-describe.skipIf(!agentProgram || !root)(
-  'sessions with a guest agent (needs qemu-guest-agent and root)',
-  () => {
-    const path = () => join(folder, 'qga');
-    const ask = (command: string, args = {}, timeout = 10_000) =>
-      withAgentSocket(path(), (agent) => agent.call(command, args), { timeout });
+describe.skipIf(!agentProgram || !root)('guest agent sessions (needs qemu-guest-agent and root)', () => {
+  const path = () => join(folder, 'qga');
+  const ask = (command: string, args = {}, timeout = 10_000) =>
+    withAgentSocket(path(), (agent) => agent.call(command, args), { timeout });
 
-    async function startAgent(): Promise<ChildProcess> {
-      const dangerous =
-        'guest-shutdown,guest-suspend-disk,guest-suspend-ram,guest-suspend-hybrid,guest-fsfreeze-freeze';
-      const files = ['-p', path(), '-t', folder, '-f', join(folder, 'pid')];
-      chownSync(folder, 65534, 65534);
-      const options = { stdio: 'ignore', uid: 65534, gid: 65534 } as const;
-      const child = spawn(agentProgram ?? '', ['-m', 'unix-listen', '-b', dangerous, ...files], options);
-      children.push(child);
-      for (let i = 0; i < 250 && !existsSync(path()); i++)
-        await new Promise((resolve) => setTimeout(resolve, 20));
-      return child;
-    }
+  async function startAgent(): Promise<ChildProcess> {
+    const dangerous =
+      'guest-shutdown,guest-suspend-disk,guest-suspend-ram,guest-suspend-hybrid,guest-fsfreeze-freeze';
+    const files = ['-p', path(), '-t', folder, '-f', join(folder, 'pid')];
+    chownSync(folder, 65534, 65534);
+    const options = { stdio: 'ignore', uid: 65534, gid: 65534 } as const;
+    const child = spawn(agentProgram ?? '', ['-m', 'unix-listen', '-b', dangerous, ...files], options);
+    children.push(child);
+    for (let i = 0; i < 250 && !existsSync(path()); i++)
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    return child;
+  }
 
-    it('returns what the agent answers', async () => {
-      await startAgent();
-      expect(await ask('guest-ping')).toEqual({});
-      expect(await ask('guest-get-osinfo')).toMatchObject({ id: 'debian' });
-      expect(await ask('guest-get-time')).toBeGreaterThan(1.6e18);
+  it("returns the agent's response", async () => {
+    await startAgent();
+    expect(await ask('guest-ping')).toEqual({});
+    expect(await ask('guest-get-osinfo')).toMatchObject({ id: 'debian' });
+    expect(await ask('guest-get-time')).toBeGreaterThan(1.6e18);
+  });
+
+  it("rejects with the agent's error message", async () => {
+    await startAgent();
+    await expect(ask('guest-file-open', { path: '/no/such/file' })).rejects.toMatchObject({
+      name: 'AgentError',
+      message: expect.stringContaining('/no/such/file'),
     });
-
-    it('carries the error of the agent', async () => {
-      await startAgent();
-      await expect(ask('guest-file-open', { path: '/no/such/file' })).rejects.toMatchObject({
-        name: 'AgentError',
-        message: expect.stringContaining('/no/such/file'),
-      });
-      // `guest-shutdown` sends a response only on failure. It fails here because the command is blocked.
-      await expect(ask('guest-shutdown', { mode: 'halt' })).rejects.toMatchObject({
-        message: expect.stringContaining('guest-shutdown'),
-      });
+    // `guest-shutdown` sends a response only on failure. It fails here because the command is blocked.
+    await expect(ask('guest-shutdown', { mode: 'halt' })).rejects.toMatchObject({
+      message: expect.stringContaining('guest-shutdown'),
     });
+  });
 
-    it('gets over half a command that another client left', async () => {
-      await startAgent();
-      await new Promise<void>((resolve) => {
-        const rude = connect(path(), () => rude.end('{"execute":"guest-pi', () => rude.destroy()));
-        rude.once('close', () => resolve());
-      });
-      expect(await ask('guest-ping')).toEqual({});
+  it('recovers from a partial command left by another client', async () => {
+    await startAgent();
+    await new Promise<void>((resolve) => {
+      const rude = connect(path(), () => rude.end('{"execute":"guest-pi', () => rude.destroy()));
+      rude.once('close', () => resolve());
     });
+    expect(await ask('guest-ping')).toEqual({});
+  });
 
-    it('serves several callers one after the other', async () => {
-      await startAgent();
-      const answers = await Promise.all(Array.from({ length: 5 }, () => ask('guest-ping')));
-      expect(answers).toEqual([{}, {}, {}, {}, {}]);
-    });
+  it('serializes concurrent callers', async () => {
+    await startAgent();
+    const answers = await Promise.all(Array.from({ length: 5 }, () => ask('guest-ping')));
+    expect(answers).toEqual([{}, {}, {}, {}, {}]);
+  });
 
-    it('says that no agent runs: no socket, a dead one, one that keeps silent', async () => {
-      const notRunning = { code: 'state', message: 'QEMU guest agent is not running' };
-      await expect(ask('guest-ping')).rejects.toMatchObject(notRunning);
-      const agent = await startAgent();
-      agent.kill('SIGSTOP');
-      const started = Date.now();
-      await expect(ask('guest-ping', {}, 300)).rejects.toMatchObject({
-        code: 'state',
-        message: 'QEMU guest agent is not running: no answer within 300 ms, it may be busy or hang',
-      });
-      expect(Date.now() - started).toBeLessThan(1_500);
-      agent.kill('SIGKILL');
-      await new Promise((resolve) => agent.once('exit', resolve));
-      await expect(ask('guest-ping')).rejects.toMatchObject(notRunning);
+  it('reports that the agent is not running when the socket is missing, stale or unresponsive', async () => {
+    const notRunning = { code: 'state', message: 'QEMU guest agent is not running' };
+    await expect(ask('guest-ping')).rejects.toMatchObject(notRunning);
+    const agent = await startAgent();
+    agent.kill('SIGSTOP');
+    const started = Date.now();
+    await expect(ask('guest-ping', {}, 300)).rejects.toMatchObject({
+      code: 'state',
+      message: 'QEMU guest agent is not running: no answer within 300 ms, it may be busy or hang',
     });
-  },
-);
+    expect(Date.now() - started).toBeLessThan(1_500);
+    agent.kill('SIGKILL');
+    await new Promise((resolve) => agent.once('exit', resolve));
+    await expect(ask('guest-ping')).rejects.toMatchObject(notRunning);
+  });
+});

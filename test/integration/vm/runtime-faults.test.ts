@@ -51,9 +51,9 @@ async function shows(vmid: number, what: string, fits: (now: Status) => boolean)
 const editDocument = (vmid: number, edit: (text: string) => string) =>
   editStored(node, `nodes/${node.name}/qemu-server/${vmid}.conf`, edit);
 
-describe('QEMU ends by itself', () => {
+describe('QEMU crash', () => {
   test.each(['SIGKILL', 'SIGSEGV'] as const)(
-    'by %s: shown, cleaned up, can be started again',
+    'reports a crash by %s, cleans up and allows a new start',
     async (signal) => {
       await create(100, { scsi0: 'local:1' });
       await act(100, 'start');
@@ -78,8 +78,8 @@ describe('QEMU ends by itself', () => {
   );
 });
 
-describe('QEMU hangs', () => {
-  test('it is shown as not answering, questions stay quick, stop ends it, other guests go on', async () => {
+describe('hung QEMU', () => {
+  test('is reported and can be stopped, while the API stays responsive and other guests keep working', async () => {
     await create(110);
     await create(111);
     await act(110, 'start');
@@ -130,8 +130,8 @@ describe('QEMU hangs', () => {
   });
 });
 
-describe('a configuration edited into nonsense', () => {
-  test('a line that is none: it is shown, the guest can be stopped, the document repaired', async () => {
+describe('config corrupted by a manual edit', () => {
+  test('reports a malformed line, and allows stopping the guest and repairing the config', async () => {
     await create(120, { scsi0: 'local:1' });
     await act(120, 'start');
     await editDocument(120, (text) => `what is this\n${text}`);
@@ -167,7 +167,7 @@ describe('a configuration edited into nonsense', () => {
     expect(await readdir(join(node.dataDir, 'storage/images'))).not.toContain('120');
   });
 
-  test('values that are nonsense: the start names them all, each can be set right or removed', async () => {
+  test('lists all invalid values on start, and allows correcting or removing them', async () => {
     await create(121, { scsi0: 'local:1', scsi1: 'local:1', cores: 1 });
     const wrong = (text: string) =>
       text
@@ -206,7 +206,7 @@ describe('a configuration edited into nonsense', () => {
   });
 });
 
-describe('starts that do not go smoothly', () => {
+describe('failing and concurrent starts', () => {
   /** Starts the VM. Returns the exit status of the task, or the reason if the request is rejected. */
   async function start(vmid: number, params = {}, session = admin): Promise<string> {
     const answer = await session.answer('POST', qemu(vmid, '/status/start'), params);
@@ -214,7 +214,7 @@ describe('starts that do not go smoothly', () => {
     return (await admin.taskEnd(JSON.parse(answer.body.toString()).data)).exitstatus;
   }
 
-  test('QEMU ends at once, or never answers: the reason, and nothing is left', async () => {
+  test('reports the cause and leaves no process when QEMU exits immediately or never responds', async () => {
     await create(130);
     await node.cli('qm', 'set', '130', '--args', '-device no-such-device');
     expect(await start(130)).toMatch(/^start failed: QEMU exited immediately: .*no-such-device/);
@@ -228,7 +228,7 @@ describe('starts that do not go smoothly', () => {
     expect((await status(130)).warning).toBeUndefined();
   });
 
-  test('two clients at once: one starts it, the other is told; a start behind a stop waits for it', async () => {
+  test('lets only one of two concurrent starts succeed, and queues a start behind a running stop', async () => {
     await act(130, 'stop');
     const ends = await Promise.all([start(130), start(130)]);
     expect(ends.sort()).toEqual(['OK', 'VM 130 already running']);
@@ -247,7 +247,7 @@ describe('starts that do not go smoothly', () => {
     await act(130, 'stop');
   });
 
-  test('the lock of a task whose worker was killed is free at once', async () => {
+  test("releases a task's lock immediately when its worker is killed", async () => {
     const upid = await admin.call<string>('POST', qemu(110, '/status/start'));
     await admin.taskEnd(upid);
     // The guest has no operating system, so the shutdown task holds the lock until it times out.
@@ -257,7 +257,7 @@ describe('starts that do not go smoothly', () => {
     await act(110, 'stop');
   });
 
-  test('12 at once: none is lost, and the node answers meanwhile', async () => {
+  test('starts 12 VMs concurrently while the API stays responsive', async () => {
     const { ends, states, latencies } = await startMany(node, admin, { first: 600, count: 12 });
     expect(ends.filter((end) => end !== 'OK')).toEqual([]);
     expect(states.filter((state) => state !== 'running')).toEqual([]);

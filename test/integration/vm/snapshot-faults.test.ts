@@ -56,14 +56,14 @@ const cases: Readonly<Record<OperationName, readonly (readonly [step: string, ac
 const undone = new Set<string>();
 
 for (const [name, steps] of Object.entries(cases) as [OperationName, (typeof cases)[OperationName]][]) {
-  test.each(steps)(`${name}: '%s', %s`, async (step, action) => {
+  test.each(steps)(`${name}: recovers from a fault at '%s' (%s)`, async (step, action) => {
     const { broken, log } = await breakAt(guest, faults, name, step, action);
     expect(broken).toBe(step);
     for (const line of log) undone.add(/^reverted: (\S+)/.exec(line)?.[1] ?? '');
   });
 }
 
-test("memory that cannot be removed when its guest wakes up is in nobody's way", async () => {
+test('a state volume that cannot be removed on resume does not block the next suspend', async () => {
   await guest.run('POST', '/status/suspend', { todisk: 1 });
   const { vmstate = '' } = await guest.config();
   await faults.arm(`unlink ${vmstate.replace(/^.*\//, '')}`, 'fail');
@@ -78,7 +78,7 @@ test("memory that cannot be removed when its guest wakes up is in nobody's way",
   await guest.demandSound('after memory that could not be removed');
 });
 
-test('every way back was gone', () => {
+test('the injected faults exercised every undo action', () => {
   const snapshot = ['abandon', 'abandon-memory', 'end-saving', 'end-removal', 'finish-rollback'];
   const wanted = [...snapshot.map((name) => `snapshot.${name}`), 'suspend.settle', 'suspend.settle-wake'];
   expect([...undone].filter((name) => wanted.includes(name)).sort()).toEqual(wanted.sort());

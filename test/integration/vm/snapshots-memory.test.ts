@@ -60,8 +60,8 @@ const remember = (word: string) =>
 const recall = () => shell('echo $W; for d in /dev/sda /dev/vda; do head -n 1 $d; done');
 const bootId = () => shell('cat /proc/sys/kernel/random/boot_id');
 
-describe('a snapshot with memory', () => {
-  test('has a volume for it, and says what the guest runs on', async () => {
+describe('snapshot with memory', () => {
+  test('creates a state volume and records the running machine type and CPU', async () => {
     await remember('before');
     const { log } = await admin.run('POST', qemu('/snapshot'), { snapname: 'warm', vmstate: 1 });
     expect(log.join('\n')).toMatch(/created volume 'local:320\/vm-320-state-warm\.raw'/);
@@ -78,7 +78,7 @@ describe('a snapshot with memory', () => {
     expect(rows).toContainEqual(expect.objectContaining({ name: 'warm', vmstate: 1 }));
   });
 
-  test('the guest goes on, and goes back to the very moment', async () => {
+  test('keeps the guest running and restores its exact state on rollback', async () => {
     expect(await qmpStatus()).toBe('running');
     const boot = await bootId();
     await remember('after');
@@ -93,7 +93,7 @@ describe('a snapshot with memory', () => {
     expect(await recall()).toBe('before\nbefore\nbefore');
   });
 
-  test('of a paused guest leaves it paused; without its volume nobody goes back to it', async () => {
+  test('leaves a paused guest paused and rejects a rollback when the state volume is missing', async () => {
     await admin.run('POST', qemu('/status/suspend'));
     await admin.run('POST', qemu('/snapshot'), { snapname: 'cold', vmstate: 1 });
     expect(await qmpStatus()).toBe('paused');
@@ -106,14 +106,14 @@ describe('a snapshot with memory', () => {
     await admin.run('DELETE', qemu('/snapshot/cold'));
   });
 
-  test('removing it removes the volume', async () => {
+  test('removes the state volume when the snapshot is deleted', async () => {
     await admin.run('DELETE', qemu('/snapshot/warm'));
     expect(await states()).toEqual([]);
     expect(await recall()).toBe('before\nbefore\nbefore');
   });
 });
 
-test('a guest that works on all its CPUs while its memory is saved comes back sound', async () => {
+test('restores a guest without corruption when its CPUs were busy during the snapshot', async () => {
   // If QEMU misses memory writes of an emulated guest that runs during the save, the guest kernel crashes
   // within seconds of the rollback.
   const complaints = () => shell('dmesg | grep -cE "corruption|Oops|BUG:"');
@@ -128,8 +128,8 @@ test('a guest that works on all its CPUs while its memory is saved comes back so
   await admin.run('DELETE', qemu('/snapshot/busy'));
 });
 
-describe('suspending to disk', () => {
-  test('ends QEMU and keeps the memory; a start goes on from it', async () => {
+describe('suspend to disk', () => {
+  test('saves the memory, stops QEMU and resumes from the saved state on start', async () => {
     const boot = await bootId();
     await remember('asleep');
     await node.cli('qm', 'suspend', String(vmid), '--todisk', '1');
@@ -147,7 +147,7 @@ describe('suspending to disk', () => {
     expect(await bootId()).toBe(boot);
   });
 
-  test('on a storage of the choice, and back by resume; the storage must be one', async () => {
+  test('saves to the chosen state storage, rejects an unknown one and wakes with qm resume', async () => {
     const refused = await admin.answer('POST', qemu('/status/suspend'), { todisk: 1, statestorage: 'none' });
     expect(refused.reason).toMatch(/storage 'none' does not exist/);
     await admin.run('POST', qemu('/status/suspend'), { todisk: 1, statestorage: 'local' });
@@ -155,7 +155,7 @@ describe('suspending to disk', () => {
     expect(await recall()).toBe('asleep\nasleep\nasleep');
   });
 
-  test('removing the guest removes the memory of its snapshots', async () => {
+  test('removes snapshot state volumes when the guest is destroyed', async () => {
     await admin.run('POST', qemu('/snapshot'), { snapname: 'last', vmstate: 1 });
     await admin.run('POST', qemu('/status/stop'));
     expect(await states()).toHaveLength(1);

@@ -113,7 +113,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     for (const number of all) await run('qemu-img', ['check', '-q', image(number)]);
   };
 
-  test('a tree over three disks, taken while the guest runs and while it does not', async () => {
+  test('builds a snapshot tree over three disks while the guest is stopped and running', async () => {
     const params = { vmid, memory: 64, scsi0: disk, scsi1: disk, scsi2: disk };
     await admin.run('POST', `${node.path}/qemu`, { ...params, scsihw: 'virtio-scsi-single' });
     await write(10, false);
@@ -135,7 +135,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     await sound();
   });
 
-  test('any one can be removed, also while the guest runs; the others stay', async () => {
+  test('removes a snapshot and keeps the others, even while the guest is running', async () => {
     await rollback(vmid, 'left', { start: 1 });
     await write(50, true);
     await remove(vmid, 'root');
@@ -149,7 +149,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     await sound();
   });
 
-  test('taken and removed in every order while it runs, none of what was written is lost', async () => {
+  test('loses no data when snapshots of a running guest are removed out of order', async () => {
     await admin.run('POST', qemu(vmid, '/status/start'));
     for (const [number, name] of ['aa', 'bb', 'cc', 'dd'].entries()) {
       await write(100 + number, true, (number + 1) * 65536);
@@ -175,7 +175,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     await snapshot(vmid, 'right');
   });
 
-  test('going back brings the configuration back, and keeps disks that came later', async () => {
+  test('restores the config on rollback and keeps disks added later as unused', async () => {
     await admin.call('PUT', qemu(vmid, '/config'), { cores: 2, scsi3: disk });
     await rollback(vmid, 'right');
     const config = await admin.get<Record<string, string>>(qemu(vmid, '/config'));
@@ -184,7 +184,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     expect(config.parent).toBe('right');
   });
 
-  test('a worker killed at any moment: the guest runs, nothing is locked, configuration and disks agree', async () => {
+  test('leaves the guest running, unlocked and consistent when the worker is killed at any point', async () => {
     await admin.run('POST', qemu(vmid, '/status/start'));
     for (let round = 0; round < 12; round++) {
       const name = `kill-${round}`;
@@ -216,14 +216,14 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     await sound();
   }, 120_000);
 
-  test('removing the guest removes all', async () => {
+  test('removes all snapshots when the guest is destroyed', async () => {
     await admin.run('DELETE', qemu(vmid));
     expect((await admin.answer('GET', qemu(vmid, '/snapshot'))).status).toBe(500);
     expect(await readdir(images()).catch(() => [])).toEqual([]);
   });
 });
 
-test('what cannot be is said: taken and reserved names, raw disks, unknown snapshots', async () => {
+test('rejects duplicate and reserved snapshot names and the deletion of an unknown snapshot', async () => {
   const refused = async (vmid: number, snapname: string) =>
     (await admin.answer('POST', qemu(vmid, '/snapshot'), { snapname })).reason;
   await admin.run('POST', `${node.path}/qemu`, { vmid: 301, memory: 32 });
@@ -235,7 +235,7 @@ test('what cannot be is said: taken and reserved names, raw disks, unknown snaps
   );
 });
 
-test('the disk that prevents snapshots is named, by the question for the feature too', async () => {
+test('names the disk that prevents snapshots and reports the feature as unavailable', async () => {
   const disks: Record<string, string> = { scsi0: 'local:1,format=raw', tpmstate0: 'chain:4,version=v2.0' };
   for (const [number, key] of Object.keys(disks).entries()) {
     const vmid = 302 + number;
@@ -246,7 +246,7 @@ test('the disk that prevents snapshots is named, by the question for the feature
   }
 });
 
-test('layers of a disk with a thread of its own: by a QEMU that can, else the disk is named', async () => {
+test('takes a live chain snapshot of an iothread disk on QEMU 9+, and names the disk on older versions', async () => {
   const disk = 'chain:1,format=qcow2,iothread=1';
   await admin.run('POST', `${node.path}/qemu`, { vmid: 304, memory: 32, virtio0: disk, start: 1 });
   const major = Number.parseInt(

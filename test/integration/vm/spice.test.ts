@@ -30,7 +30,7 @@ afterAll(() => node?.stop());
 
 const open = (vmid: number) => admin.call<SpiceFields>('POST', `${node.path}/qemu/${vmid}/spiceproxy`);
 
-test('a viewer gets through proxy and TLS to the guest, with the password that it was told', async () => {
+test('a viewer connects through the proxy and TLS with the password from the API', async () => {
   expect(await admin.get(`${node.path}/qemu/100/status/current`)).toMatchObject({ spice: 1 });
   const fields = await open(100);
   expect(fields).toMatchObject({
@@ -46,21 +46,21 @@ test('a viewer gets through proxy and TLS to the guest, with the password that i
   ]);
 });
 
-test('a wrong password, and one of before, are refused by the guest', async () => {
+test('QEMU rejects a wrong or superseded password', async () => {
   const [before, fields] = [await open(100), await open(100)];
   expect((await linkSpice({ ...fields, password: `${fields.password}x` })).result).toBe(7);
   expect((await linkSpice({ ...fields, password: before.password })).result).toBe(7);
   expect((await linkSpice(fields)).result).toBe(0);
 });
 
-test('a ticket that is wrong leads nowhere', async () => {
+test('the proxy rejects an invalid ticket', async () => {
   const fields = await open(100);
   const refused = /^HTTP\/1\.1 403 The SPICE ticket is invalid or has expired/;
   for (const host of [fields.host.replace(':100:', ':101:'), `${fields.host}0`, '127.0.0.1'])
     await expect(linkSpice({ ...fields, host }), host).rejects.toThrow(refused);
 });
 
-test('a viewer is cut off when the session that opened it ends, and no ticket of it is good any more', async () => {
+test('ending a session disconnects its viewer and invalidates its tickets', async () => {
   const session = await logIn(node.url, 'admin@pve', await node.adminPassword());
   try {
     const fields = await session.call<SpiceFields>('POST', `${node.path}/qemu/100/spiceproxy`);
@@ -82,7 +82,7 @@ test('a viewer is cut off when the session that opened it ends, and no ticket of
   }
 });
 
-test('a guest without SPICE says what to do; one that has stopped too', async () => {
+test('explains the error when the guest has no SPICE display or is stopped', async () => {
   const plain = await admin.answer('POST', `${node.path}/qemu/101/spiceproxy`);
   expect(plain.reason).toMatch(/^VM 101 has no SPICE display. Set its display \(vga\) to qxl/);
   expect(await admin.get(`${node.path}/qemu/101/status/current`)).not.toHaveProperty('spice');
@@ -93,7 +93,7 @@ test('a guest without SPICE says what to do; one that has stopped too', async ()
   await admin.run('POST', `${node.path}/qemu/100/status/start`);
 });
 
-test('the answer as a .vv file, for the name by which the viewer reaches the node', async () => {
+test('returns a .vv file with the proxy host name that the viewer requested', async () => {
   const answer = await admin.client.send(`/api2/spiceconfig${node.path}/qemu/100/spiceproxy`, {
     method: 'POST',
     headers: { ...admin.headers, 'Content-Type': 'application/x-www-form-urlencoded' },

@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => node?.stop());
 
-test('the rehearsal of a start comes to a whole command line and changes nothing', async () => {
+test('the start warm-up builds a complete command line without side effects', async () => {
   const { services, db } = await createCore({
     dataDir: node.dataDir,
     role: 'test',
@@ -46,7 +46,7 @@ test('the rehearsal of a start comes to a whole command line and changes nothing
   }
 });
 
-test('a worker that has rehearsed runs its task, and none complains', async () => {
+test('a warmed-up worker runs its task and logs no warm-up errors', async () => {
   const admin = await node.admin();
   await admin.run('POST', `${node.path}/qemu`, { vmid: 100, memory: 16 });
   await admin.run('POST', `${node.path}/qemu/100/status/start`);

@@ -138,7 +138,7 @@ describe('trial:', () => {
     await admin.call('DELETE', path);
   });
 
-  test('node and guest are reachable by the bond, and LACP has joined both ports', async () => {
+  test('reaches the node and the guest through the bond, with both ports aggregated by LACP', async () => {
     await Promise.all([reaches(node), reaches(guest)]);
     const rows = await admin.get<{ iface: string; lacp?: string; guests?: number[] }[]>(path);
     const row = (name: string) => rows.find(({ iface }) => iface === name);
@@ -146,12 +146,12 @@ describe('trial:', () => {
     expect(row('vmbr0')?.guests).toEqual([900]);
   });
 
-  test('a wrong address', async () => {
+  test('reverts a wrong address', async () => {
     await set('vmbr0.10', 'vlan', { cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
     await comesBack();
   });
 
-  test('a gateway that does not answer cannot be kept', async () => {
+  test('refuses to confirm a change with an unreachable gateway', async () => {
     await set('vmbr0.10', 'vlan', { gateway: '198.51.100.99' });
     await apply(45);
     await phase('waiting');
@@ -162,12 +162,12 @@ describe('trial:', () => {
     await Promise.all([reaches(node), reaches(guest)]);
   });
 
-  test('the port taken out of the bridge', async () => {
+  test('reverts the removal of the uplink port from the bridge', async () => {
     await set('vmbr0', 'bridge', { bridge_ports: 'eno3' });
     await comesBack();
   });
 
-  test('a wrong VLAN', async () => {
+  test('reverts a wrong VLAN', async () => {
     await admin.call('DELETE', `${path}/vmbr0.10`);
     await admin.call('POST', path, {
       iface: 'vmbr0.11',
@@ -180,18 +180,18 @@ describe('trial:', () => {
     expect(await machine.inside.run('ip', '-br', 'link')).not.toContain('vmbr0.11');
   });
 
-  test('a bond of the wrong ports', async () => {
+  test('reverts a bond with the wrong ports', async () => {
     await set('bond0', 'bond', { slaves: 'eno3', bond_mode: 'active-backup' });
     await comesBack();
   });
 
-  test('a syntax error changes nothing', async () => {
+  test('rejects a syntax error without changing the network', async () => {
     writeFileSync(`${machine.interfaces}.new`, `${original}\niface vmbr7 inet static\n\taddress\n`);
     await expect(apply()).rejects.toThrow(/invalid syntax 'address'/);
     expect(await pings(node)).toBe(true);
   });
 
-  test('the daemon killed during the trial', async () => {
+  test('reverts the change even if the daemon is killed during the trial', async () => {
     await set('vmbr0.10', 'vlan', { cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
     await comesBack(() =>
       process.kill(readPidFile(`${machine.dataDir}/run/daemon.pid`)?.pid ?? 0, 'SIGKILL'),
@@ -200,7 +200,7 @@ describe('trial:', () => {
     await start();
   });
 
-  test('the guided setup separates management and storage by VLAN', async () => {
+  test('separates management and storage traffic by VLAN in the guided setup', async () => {
     const interfaces = await admin.get<Parameters<typeof settingsOf>[1]>(path);
     const layout: Layout = {
       pattern: 'vlans',
@@ -231,7 +231,7 @@ describe('trial:', () => {
     original = await readFile(machine.interfaces, 'utf8');
   });
 
-  test('bonds of every mode, with large packets', async () => {
+  test('creates bonds of every mode with jumbo frames', async () => {
     const modes = [
       'balance-rr',
       'active-backup',
@@ -267,7 +267,7 @@ describe('trial:', () => {
     await Promise.all([reaches(node), reaches(guest)]);
   });
 
-  test('a bridge of Open vSwitch', async () => {
+  test('creates an Open vSwitch bridge and keeps its guest connected across a revert', async () => {
     await machine.run(
       '/usr/share/openvswitch/scripts/ovs-ctl',
       'start',
@@ -323,7 +323,7 @@ describe('trial:', () => {
 });
 
 describe('names:', () => {
-  test('physical interfaces are tied to theirs', async () => {
+  test('pins the names of physical interfaces', async () => {
     expect(await pinNames()).toContain('lan0');
     expect(await pinNames()).toEqual([]);
   });
@@ -332,7 +332,7 @@ describe('names:', () => {
 const folderFile = '/root/network-lab-folder';
 
 describe('before the reset:', () => {
-  test('the trial waits', async () => {
+  test('leaves a change waiting for confirmation', async () => {
     machine = await NetworkMachine.create(plan);
     await start();
     writeFileSync(folderFile, machine.folder);
@@ -345,7 +345,7 @@ describe('before the reset:', () => {
 
 describe('after the reset:', () => {
   afterAll(end);
-  test('the machine comes up as it was, and says so', async () => {
+  test('boots with the original network config and reports the reverted change', async () => {
     machine = await NetworkMachine.boot(readFileSync(folderFile, 'utf8'), plan);
     await Promise.all([reaches(node), reaches(guest)]);
     await start();

@@ -155,20 +155,20 @@ async function back(service: string): Promise<void> {
 describe('netplan:', () => {
   beforeAll(begin);
   afterAll(end);
-  test('its files become a configuration of ifupdown2', async () => {
+  test('migrates the config to ifupdown2', async () => {
     await mkdir(`${machine.folder}/etc/netplan`, { recursive: true });
     await writeFile(`${machine.folder}/etc/netplan/50-cloud-init.yaml`, netplan, { mode: 0o600 });
     await machine.run('/usr/libexec/netplan/generate');
     await machine.run('systemctl', 'start', 'systemd-networkd.service');
     await there('netplan', 'systemd-networkd.service');
   });
-  test('and it returns', () => back('systemd-networkd.service'));
+  test('migrates back from ifupdown2', () => back('systemd-networkd.service'));
 });
 
 describe('systemd-networkd:', () => {
   beforeAll(begin);
   afterAll(end);
-  test('its files become a configuration of ifupdown2', async () => {
+  test('migrates the config to ifupdown2', async () => {
     // Generate systemd-networkd files with netplan, and install them as native config of the service.
     const yaml = `${machine.folder}/etc/netplan/all.yaml`;
     await mkdir(`${machine.folder}/etc/netplan`, { recursive: true });
@@ -180,13 +180,13 @@ describe('systemd-networkd:', () => {
     await machine.run('systemctl', 'start', 'systemd-networkd.service');
     await there('systemd-networkd', 'systemd-networkd.service');
   });
-  test('and it returns', () => back('systemd-networkd.service'));
+  test('migrates back from ifupdown2', () => back('systemd-networkd.service'));
 });
 
 describe('NetworkManager:', () => {
   beforeAll(begin);
   afterAll(end);
-  test('its files become a configuration of ifupdown2', async () => {
+  test('migrates the config to ifupdown2', async () => {
     // Stop NetworkManager from creating a default profile for each device before the test has added its own.
     const settings = `${machine.folder}/etc/NetworkManager/conf.d`;
     await mkdir(settings, { recursive: true });
@@ -201,5 +201,5 @@ describe('NetworkManager:', () => {
     for (const arguments_ of profiles) await machine.run('nmcli', ...arguments_);
     await there('NetworkManager', 'NetworkManager.service');
   });
-  test('and it returns', () => back('NetworkManager.service'));
+  test('migrates back from ifupdown2', () => back('NetworkManager.service'));
 });

@@ -76,7 +76,7 @@ describe('thin volumes', () => {
   }));
 });
 
-describe('volumes of full size', () => {
+describe('thick volumes', () => {
   beforeAll(async () => {
     await endUdev();
     await makeVolumeGroup('thick');
@@ -121,7 +121,7 @@ describe('zfs', () => {
   killChecks('zfspool', make);
 });
 
-describe('servers', () => {
+describe('file servers', () => {
   let count = 0;
   beforeAll(startFileServers);
 
@@ -152,7 +152,7 @@ describe('servers', () => {
   driverConformance('nfs', nfs);
   killChecks('nfs', killedNfs);
 
-  it('storage driver nfs is offline in time without its server, and comes back with its disks', async () => {
+  it('storage driver nfs fails promptly while its server is down and recovers with its disks', async () => {
     const { driver, cleanup } = await nfs();
     await driver.activate();
     const volume = await driver.allocate({ vmid: 100, format: 'qcow2', size: 1024 ** 2 });
@@ -204,7 +204,7 @@ describe('iscsi', () => {
   };
   driverConformance('iscsi', make, [lunChecks]);
 
-  it('storage driver iscsi has disks for volume groups, which are found again after a boot', async () => {
+  it('storage driver iscsi provides LUNs for volume groups, which are rediscovered after a reboot', async () => {
     const store = new MemoryStore();
     const paths = { root: '/run/san', storage: '/run/san/storage' };
     const log = createLogger('test', 'silent');
@@ -248,7 +248,7 @@ async function copyPairs(sections: Readonly<Record<string, string>>, documents =
       ]).toEqual([from, to, true]);
 }
 
-it('copies between storages of this kernel', async () => {
+it('copies between storages of type dir, lvm, lvmthin, nfs and cifs', async () => {
   await makeVolumeGroup('data');
   await makeVolumeGroup('thick');
   await startFileServers();
@@ -264,7 +264,7 @@ it('copies between storages of this kernel', async () => {
   );
 });
 
-it('copies between ZFS and the others', async () => {
+it('copies between ZFS and other storage types', async () => {
   await makeVolumeGroup('data');
   await makePool();
   await copyPairs({ 'lvmthin: thin': 'vgname data, thinpool pool', 'zfspool: tank': 'pool tank, sparse' });

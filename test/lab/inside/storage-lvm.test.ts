@@ -30,7 +30,7 @@ beforeAll(async () => {
   await run('lvcreate', ['--type', 'thin-pool', '--size', '1G', '--name', 'pool', 'data']);
 });
 
-it('thin volumes', () => {
+it('preserves disk data on thin volumes', () => {
   const thin = config('lvmthin', { thinpool: 'pool' });
   return keepsDisks(
     storageSubject(
@@ -40,7 +40,7 @@ it('thin volumes', () => {
   );
 });
 
-it('volumes of full size, their snapshots as chains', () => {
+it('preserves disk data on thick volumes with snapshots as volume chains', () => {
   const chain = config('lvm', { shared: '1', 'snapshot-as-volume-chain': '1', tagged_only: '1' });
   return keepsDisks(
     storageSubject(
@@ -50,7 +50,7 @@ it('volumes of full size, their snapshots as chains', () => {
   );
 });
 
-it('disks with snapshots, templates and clones that Proxmox VE has made', async () => {
+it('uses disks, snapshots, templates and clones created by Proxmox VE', async () => {
   const make = (name: string, ...args: readonly string[]) =>
     run('lvcreate', ['--yes', '--name', name, ...args]);
   const write = (name: string, format: string, byte: number) =>

@@ -87,7 +87,7 @@ function complaint(answer: Answer, method: Method): string | undefined {
 const shown = (call: FuzzCall): string =>
   `${call.method.id}: ${call.method.verb} ${call.target} ${call.body ?? ''}`.slice(0, 1500);
 
-test(`${count} calls of seed ${seed}`, async () => {
+test(`handles ${count} generated requests without a crash, hang or undocumented error (seed ${seed})`, async () => {
   const random = new Random(seed);
   const methods = fuzzedMethods(allMethods());
   const ordinary = methods.filter((method) => !isLogin(method));
@@ -120,14 +120,14 @@ test(`${count} calls of seed ${seed}`, async () => {
   expect(await node.daemonPid()).toBe(daemon);
 }, 1_500_000);
 
-test('the log knows of no fault of the server', async () => {
+test('the daemon logs no internal errors', async () => {
   const faults = (await node.daemonLog())
     .split('\n')
     .filter((line) => line.includes('call failed') || line.includes('an error that nobody handled'));
   expect(faults.map((line) => line.slice(0, 1500))).toEqual([]);
 });
 
-test('no file outside of the data folder', async () => {
+test('no files are created outside the data directory', async () => {
   // Directories that a malicious name could reach, by an absolute path or relative to the daemon's working
   // directory.
   const places = [
@@ -161,7 +161,7 @@ test('no file outside of the data folder', async () => {
   expect(stdout.trim()).toBe('');
 });
 
-test('after a restart every document can be read', async () => {
+test('every document is readable after a restart', async () => {
   const active = () => admin.get<{ upid: string }[]>(`${node.path}/tasks`, { source: 'active' });
   // Stop the remaining tasks. Some would wait minutes for machines that do not exist.
   for (const { upid } of await active())

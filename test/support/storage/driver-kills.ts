@@ -68,8 +68,8 @@ const operations: readonly Operation[] = [
 
 /** Registers the crash tests for a driver. `make` must return an empty storage on each call. */
 export function killChecks(name: string, make: () => Promise<KilledSubject>): void {
-  describe(`killed process, storage driver ${name} `, () => {
-    it('leaves no half volume when it makes one', async () => {
+  describe(`storage driver ${name} after a process kill`, () => {
+    it('leaves no partial volume when killed during allocate', async () => {
       const killed = await make();
       const { driver } = killed.subject;
       const format = driver.capabilities.imageFormats[0] as 'raw';
@@ -85,7 +85,7 @@ export function killChecks(name: string, make: () => Promise<KilledSubject>): vo
     });
 
     for (const { method, prepare, bytes, needs } of operations) {
-      it(`leaves the data alone in ${method}`, async () => {
+      it(`preserves volume data when killed during ${method}`, async () => {
         const killed = await make();
         const { subject } = killed;
         const { driver } = subject;

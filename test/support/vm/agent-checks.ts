@@ -68,7 +68,7 @@ export function agentTests(of: () => AgentGuest): void {
   const refusal = async (verb: 'GET' | 'POST', name: string, params = {}) =>
     (await of().session.answer(verb, `${of().path}/agent/${name}`, params)).reason;
 
-  test('questions: system, hardware, file systems, networks', async () => {
+  test('reports system, hardware, file system and network information', async () => {
     expect(await act('ping')).toEqual({});
     const info = await ask<{ version: string; supported_commands: { name: string }[] }>('info');
     expect(info.supported_commands.map(({ name }) => name)).toContain('guest-exec');
@@ -91,7 +91,7 @@ export function agentTests(of: () => AgentGuest): void {
     expect(result).toMatchObject({ id: 'debian' });
   });
 
-  test('programs: input, output of any length and kind, exit codes, signals', async () => {
+  test('runs programs with stdin and reports large or binary output, exit codes and signals', async () => {
     const echo = await execute(of(), ['/bin/sh', '-c', 'cat; echo 失敗 >&2; exit 3'], '旅館\n');
     expect(echo).toMatchObject({ exitcode: 3, 'out-data': '旅館\n', 'err-data': '失敗\n' });
     const bytes = await execute(of(), ['/usr/bin/printf', '\\377\\000A']);
@@ -109,7 +109,7 @@ export function agentTests(of: () => AgentGuest): void {
     );
   });
 
-  test('files: text, bytes, parts, what cannot be written', async () => {
+  test('writes and reads text, binary data and byte ranges, and reports write errors', async () => {
     const { session, path } = of();
     const write = (params: Record<string, string | number>) =>
       session.call('POST', `${path}/agent/file-write`, params);
@@ -129,7 +129,7 @@ export function agentTests(of: () => AgentGuest): void {
     expect(refused).toMatch(/^Agent error: .*\/no\/such\/folder\/x/);
   });
 
-  test('file systems: frozen and thawed again, trimmed', async () => {
+  test('freezes, thaws and trims file systems', async () => {
     expect(await act('fsfreeze-status')).toBe('thawed');
     expect(await act<number>('fsfreeze-freeze')).toBeGreaterThan(0);
     try {
@@ -152,7 +152,7 @@ export function agentChangeTests(of: () => AgentGuest): void {
     of().session.answer('POST', `${of().path}/agent/set-user-password`, params);
   const ping = async () => (await of().session.answer('POST', `${of().path}/agent/ping`)).reason;
 
-  test('passwords: as text and as a hash', async () => {
+  test('sets a password from plain text and from a hash', async () => {
     const text = 'geheimes Wort 秘密';
     expect((await setPassword({ username: 'root', password: text })).status).toBe(200);
     const nobody = ['/usr/bin/setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
@@ -166,7 +166,7 @@ export function agentChangeTests(of: () => AgentGuest): void {
     expect(unknown.reason).toMatch(/^Agent error: /);
   });
 
-  test('an agent that is stopped, or hangs, is missed; and found again', async () => {
+  test('reports a stopped or hung agent and reconnects when it recovers', async () => {
     const later = (script: string) =>
       execute(of(), ['/usr/bin/systemd-run', '--no-block', '/bin/sh', '-c', `sleep 1; ${script}`]);
     const says = (pattern: RegExp) =>
@@ -185,7 +185,7 @@ export function agentPowerTests(of: () => AgentGuest): void {
   const answer = (name: string) => of().session.answer('POST', `${of().path}/agent/${name}`);
   const state = () => of().session.get<{ status: string; qmpstatus: string }>(`${of().path}/status/current`);
 
-  test('suspends to memory and wakes up; has no place to suspend to disk, and goes on', async () => {
+  test('suspends to RAM and resumes, and keeps running when suspend to disk is impossible', async () => {
     for (const mode of ['suspend-disk', 'suspend-hybrid']) {
       // The agent returns an error right away if it can tell that the mode is unsupported. Otherwise it
       // tries, and the request reports OK if no error arrives before the timeout.
@@ -200,7 +200,7 @@ export function agentPowerTests(of: () => AgentGuest): void {
     await untilAgentAnswers(of(), 60);
   });
 
-  test('shuts down', async () => {
+  test('shuts down the guest', async () => {
     await untilAgentAnswers(of());
     expect((await answer('shutdown')).status).toBe(200);
     const down = { timeout: 120, every: 500, what: 'the end of the guest' };

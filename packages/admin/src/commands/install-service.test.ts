@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { unitText } from './install-service.ts';
 
-test('the unit runs the command with every word quoted', () => {
+test('the service unit quotes every word of the command', () => {
   const template = readFileSync(new URL('../../../../packaging/ryokan.service', import.meta.url), 'utf8');
   const unit = unitText(template, ['/opt/my ryokan/ryokan', 'up', '--data', '/srv/50%/a$b"c']);
   expect(unit).toContain('ExecStart="/opt/my ryokan/ryokan" "up" "--data" "/srv/50%%/a$$b\\"c"\n');
@@ -11,7 +11,7 @@ test('the unit runs the command with every word quoted', () => {
   expect(unit).toContain('KillMode=process');
 });
 
-test('guests are shut down before the node, and only with the machine', () => {
+test("the guests unit stops before the node's unit and is not tied to its restarts", () => {
   const template = readFileSync(
     new URL('../../../../packaging/ryokan-guests.service', import.meta.url),
     'utf8',

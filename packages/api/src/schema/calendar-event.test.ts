@@ -51,11 +51,11 @@ describe('calendar events', () => {
     ['*-2-29', '2026-11-21T00:00', ['2028-02-29T00:00', '2032-02-29T00:00', '2036-02-29T00:00']],
     ['2025-1-1', '2026-11-21T00:00', []],
     ['*-2-30', '2026-11-21T00:00', []],
-  ])('%s', (event, after, expected) => {
+  ])('computes the next occurrences of %s', (event, after, expected) => {
     expect(following(event, after)).toEqual(expected);
   });
 
-  it('leaves out what summer time leaves out, and does nothing twice', () => {
+  it('skips a time that DST omits and fires only once at a time that DST repeats', () => {
     expect(following('2:30', '2027-03-27T00:00')).toEqual([
       '2027-03-27T02:30',
       '2027-03-29T02:30',
@@ -72,11 +72,11 @@ describe('calendar events', () => {
     ['12:00:30', '2026-11-21T11:00:00Z', '2026-11-21T11:00:30Z'],
     ['*:*:0/20', '2026-11-21T10:00:20Z', '2026-11-21T10:00:40Z'],
     ['*:*:0/20', '2026-11-21T10:00:40Z', '2026-11-21T10:01:00Z'],
-  ])('%s after %s', (event, after, next) => {
+  ])('computes the next occurrence of %s after %s', (event, after, next) => {
     expect(nextEvent(parseCalendarEvent(event), at(after))).toBe(at(next));
   });
 
-  it('is quick even when it searches for long', () => {
+  it('finds an occurrence decades ahead within two seconds', () => {
     const started = performance.now();
     expect(following('sat *-2-29 4:00', '2026-11-21T00:00', 1)).toEqual(['2048-02-29T04:00']);
     expect(performance.now() - started).toBeLessThan(2000);
@@ -94,7 +94,7 @@ describe('calendar events', () => {
     ['1-2-3-4', 'no date'],
     ['5..1:00', 'not between'],
     ['9'.repeat(5000), 'no number'],
-  ])('refuses %j', (event, text) => {
+  ])('rejects %j', (event, text) => {
     expect(calendarEventProblem(event)).toContain(text);
   });
 });

@@ -18,7 +18,7 @@ import { Type } from './types.ts';
 const schema = Type.Object({ ...qemuCreateFields, ...qemuConfigFields });
 const errorsOf = (params: Record<string, unknown>) => inEnglish(validate(schema, params).errors ?? {});
 
-it('accepts what clients send for a typical guest, and types it', () => {
+it('accepts a typical VM config and coerces its values to their types', () => {
   const params = {
     name: 'web1',
     cores: '2',
@@ -71,7 +71,7 @@ it.each([
   ['virtiofs10', 'share'],
   ['unused256', 'local:100/a.raw'],
   ['scsi', 'local:1'],
-])('has no key %s', (key, value) => {
+])('rejects the unknown key %s', (key, value) => {
   expect(errorsOf({ [key]: value })[key]).toMatch(/not defined in schema/);
 });
 
@@ -113,11 +113,11 @@ it.each([
   ['smbios1', 'serial=a b', 'serial: '],
   ['ipconfig0', 'ip=192.0.2.5', 'ip: '],
   ['affinity', '0-', 'valid CPU set'],
-])('refuses %s: %s', (key, value, text) => {
+])('rejects %s with the value %s', (key, value, text) => {
   expect(errorsOf({ [key]: value })[key]).toContain(text);
 });
 
-it('force and unique belong to a restore', () => {
+it('requires archive for force and unique on create, and delete for force on update', () => {
   expect(errorsOf({ force: 1 })).toEqual({ archive: "missing property required by 'force'" });
   expect(errorsOf({ unique: 1, archive: 'local:backup/x.vma' })).toEqual({});
   const update = Type.Object({ ...qemuUpdateFields });
@@ -127,7 +127,7 @@ it('force and unique belong to a restore', () => {
 });
 
 describe('property strings', () => {
-  it('know the short and the long spelling of a network device', () => {
+  it('parses the short and the long form of a network device', () => {
     const short = parsePropertyString(qemuNetFields, 'virtio=BC:24:11:00:00:01,bridge=vmbr0');
     expect(short).toEqual({ model: 'virtio', macaddr: 'BC:24:11:00:00:01', bridge: 'vmbr0' });
     expect(parsePropertyString(qemuNetFields, 'model=virtio,macaddr=BC:24:11:00:00:01,bridge=vmbr0')).toEqual(
@@ -139,7 +139,7 @@ describe('property strings', () => {
     });
   });
 
-  it('know the other names of fields', () => {
+  it('resolves field aliases to their canonical names', () => {
     const drive = parsePropertyString(scsiDriveFields, 'volume=local:100/a.qcow2,iops_rd=5,iops_rd_length=7');
     expect(drive).toEqual({ file: 'local:100/a.qcow2', iops_rd: 5, iops_rd_max_length: 7 });
     expect(formatPropertyString(scsiDriveFields, drive)).toBe(
@@ -148,7 +148,7 @@ describe('property strings', () => {
   });
 });
 
-it('driveAddress takes a key apart', () => {
+it('driveAddress splits a valid drive key into bus and index', () => {
   expect(driveAddress('scsi30')).toEqual({ bus: 'scsi', index: 30 });
   expect(driveAddress('virtio0')).toEqual({ bus: 'virtio', index: 0 });
   for (const key of ['scsi31', 'efidisk0', 'scsi', 'scsihw', 'scsi01'])

@@ -5,13 +5,13 @@ const body = 'AAAAC3NzaC1lZDI1NTE5AAAAIHY1bG9uZ2VyLXRoYW4tdGhpcnR5LXR3by1ieXRl';
 const key = `ssh-ed25519 ${body}`;
 
 describe('readSshKeys', () => {
-  it('takes lines of authorized_keys, however they were saved', () => {
+  it('accepts authorized_keys lines with comments, options, blank lines and CRLF endings', () => {
     const lines = [`${key} me@home`, '# old', `from="192.0.2.0/24" ${key}`];
     expect(readSshKeys(`\n${lines.join('\r\n\r\n')}\r\n`)).toEqual({ lines });
     expect(readSshKeys('')).toEqual({ lines: [] });
   });
 
-  it('converts what PuTTYgen saves as public key', () => {
+  it('converts a PuTTYgen public key block to an authorized_keys line', () => {
     const block = [
       '---- BEGIN SSH2 PUBLIC KEY ----',
       'Comment: "eddsa-key-20240629 of \\',
@@ -30,7 +30,7 @@ describe('readSshKeys', () => {
     ['-----BEGIN RSA PRIVATE KEY-----\nMIIE\n-----END RSA PRIVATE KEY-----', /private key/],
     ['PuTTY-User-Key-File-3: ssh-ed25519\r\nEncryption: none\r\n', /private key/],
     [`${key}\nhello`, /^line 2 is not an SSH public key/],
-  ])('refuses %s', (text, problem) => {
+  ])('rejects %s', (text, problem) => {
     expect(String(readSshKeys(text).problem)).toMatch(problem);
   });
 });

@@ -12,7 +12,7 @@ import {
 } from './volume-id.ts';
 
 describe('volume names', () => {
-  it('knows images, their owner and their format', () => {
+  it('parses the owner and format of a disk image', () => {
     expect(parseVolumeName('100/vm-100-disk-0.qcow2')).toEqual({
       kind: 'image',
       vmid: 100,
@@ -27,7 +27,7 @@ describe('volume names', () => {
     expect(parseVolumeName('subvol-100-disk-0')).toMatchObject({ format: 'subvol', isBase: false });
   });
 
-  it('knows linked clones by the base in front', () => {
+  it('parses a linked clone with its base image prefix', () => {
     const name = '100/base-100-disk-0.raw/101/vm-101-disk-0.qcow2';
     const clone = parseVolumeName(name);
     expect(clone).toMatchObject({
@@ -61,11 +61,11 @@ describe('volume names', () => {
     ['import/x.vhd', 'import', 'vhd'],
     ['import/DISK.QCOW2', 'import', 'qcow2'],
     ['import/Web.OVA', 'import', 'ova'],
-  ])('reads %s', (name, content, format) => {
+  ])('parses the content type and format of %s', (name, content, format) => {
     expect(parseVolumeName(name)).toMatchObject({ kind: 'file', content, format, file: name.split('/')[1] });
   });
 
-  it('knows files inside an OVA, which are no volumes', () => {
+  it('parses a file inside an OVA as an archive member but not as a volume', () => {
     expect(tryParseArchiveMember('local:import/x.ova/disk 1.VMDK')).toEqual({
       archive: 'local:import/x.ova',
       member: 'disk 1.VMDK',
@@ -82,7 +82,7 @@ describe('volume names', () => {
     expect(tryParseVolumeName('import/x.ova/disk1.vmdk')).toBeUndefined();
   });
 
-  it('reads owner and time from the name of a backup', () => {
+  it('parses the owner and time from a backup name', () => {
     const backup = parseVolumeName('backup/vzdump-qemu-100-2026_01_31-23_59_58.vma.zst');
     expect(backup).toMatchObject({ vmid: 100, ctime: new Date(2026, 0, 31, 23, 59, 58).getTime() / 1000 });
   });
@@ -145,7 +145,7 @@ describe('volume names', () => {
     'a'.repeat(2000),
   ];
 
-  it.each(attacks.map((name) => [name]))('refuses %j', (name) => {
+  it.each(attacks.map((name) => [name]))('rejects %j', (name) => {
     expect(tryParseVolumeName(name)).toBeUndefined();
     expect(() => parseVolumeName(name)).toThrow(RyokanError);
     try {
@@ -159,8 +159,8 @@ describe('volume names', () => {
   });
 });
 
-describe('volume ids', () => {
-  it('splits at the first colon', () => {
+describe('volume IDs', () => {
+  it('splits storage and name at the first colon', () => {
     expect(parseVolumeId('local:iso/a:b.iso')).toEqual({ storage: 'local', name: 'iso/a:b.iso' });
   });
 
@@ -173,12 +173,12 @@ describe('volume ids', () => {
     ['a:b'],
     ['lo cal:x'],
     [''],
-  ])('refuses %j', (volid) => {
+  ])('rejects %j', (volid) => {
     expect(() => parseVolumeId(volid)).toThrow(/unable to parse volume ID/);
   });
 });
 
-describe('names of uploads', () => {
+describe('upload file names', () => {
   it.each([
     ['My ISO (final).iso', 'My_ISO__final_.iso'],
     ['C:\\Users\\me\\x.iso', 'x.iso'],
@@ -188,13 +188,13 @@ describe('names of uploads', () => {
     ['a%2fb.iso', 'a_2fb.iso'],
     ['x\0y\n.iso', 'x_y_.iso'],
     ['a+b=c.iso', 'a+b=c.iso'],
-  ])('%j becomes %j', (given, expected) => {
+  ])('sanitizes %j to %j', (given, expected) => {
     expect(sanitizeFileName(given)).toBe(expected);
     expect(uploadFileName('iso', given)).toBe(expected);
     expect(isSafeFileName(expected)).toBe(true);
   });
 
-  it('says which endings fit', () => {
+  it('rejects invalid names and lists the allowed extensions', () => {
     expect(() => uploadFileName('iso', 'x.qcow2')).toThrow(ParameterError);
     try {
       uploadFileName('import', 'x.iso');

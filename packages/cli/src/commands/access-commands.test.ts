@@ -13,7 +13,7 @@ const answer = (data: unknown) => {
 };
 const last = () => daemon.received.at(-1);
 
-it.each(['pveum acl delete', 'pveum acldel'])('%s takes a role away', async (words) => {
+it.each(['pveum acl delete', 'pveum acldel'])('%s revokes a role', async (words) => {
   answer(null);
   expect((await run(`${words} /vms/100 --roles PVEVMUser --users ann@pve`)).code).toBe(0);
   expect(`${last()?.verb} ${last()?.path}`).toBe('PUT /access/acl');
@@ -25,13 +25,13 @@ it.each(['pveum acl delete', 'pveum acldel'])('%s takes a role away', async (wor
   });
 });
 
-it('asks for the password of a ticket', async () => {
+it('pveum ticket prompts for the password and prints the ticket', async () => {
   answer({ ticket: 'PVE:ann@pve:0::x', username: 'ann@pve' });
   expect((await run('pveum ticket ann@pve')).out).toBe('PVE:ann@pve:0::x\n');
   expect(last()?.params.get('password')).toBe('secret');
 });
 
-it('shows what a user or token may, with a mark where it holds below', async () => {
+it('lists the privileges of a token and marks the ones that propagate', async () => {
   answer({ '/vms': { 'VM.Audit': 1, 'VM.Clone': 0 }, '/': { 'Sys.Audit': 1 } });
   const { out } = await run('pveum user token permissions ann@pve t1 --noborder');
   expect(out.split('\n').map((line) => line.trimEnd())).toEqual([
@@ -45,7 +45,7 @@ it('shows what a user or token may, with a mark where it holds below', async () 
   expect(last()?.params.get('userid')).toBe('ann@pve!t1');
 });
 
-it('says why not, and which command would help', () => {
+it('explains a denied privilege and suggests the command that grants it', () => {
   const rule = { path: '/vms', type: 'group', ugid: 'ops', roleid: 'PVEAuditor', propagate: 1 };
   const data = {
     userid: 'ann@pve',

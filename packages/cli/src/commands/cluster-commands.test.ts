@@ -32,7 +32,7 @@ function answer(quorate: number, present: readonly number[], standing: object = 
   });
 }
 
-it('pvecm status prints the fields of the original', () => {
+it('pvecm status prints the same fields as Proxmox VE', () => {
   const members = [1, 2, 3].map((id) => ({
     id,
     name: `pve${id}`,
@@ -76,7 +76,7 @@ it('pvecm status prints the fields of the original', () => {
   ]);
 });
 
-it('pvecm nodes lists who is present, by name', async () => {
+it('pvecm nodes lists the online nodes by name', async () => {
   answer(1, [1, 3]);
   expect((await run('pvecm nodes')).out.split('\n')).toEqual([
     '',
@@ -89,7 +89,7 @@ it('pvecm nodes lists who is present, by name', async () => {
   ]);
 });
 
-it('without a quorum it says so, and expected votes cannot be lowered', async () => {
+it('pvecm reports a lost quorum and refuses to lower the expected votes', async () => {
   answer(0, [1]);
   const { out } = await run('pvecm status');
   expect(out).toMatch(/^Quorate: +No$/m);
@@ -100,14 +100,14 @@ it('without a quorum it says so, and expected votes cannot be lowered', async ()
   expect((await run('pvecm expected 3')).out).toMatch(/^Total votes: +1$/m);
 });
 
-it('outside a cluster it says what to do', async () => {
+it('pvecm status suggests pvecm create on a standalone node', async () => {
   daemon.handle = () => ({ body: { data: [] } });
   const { code, err } = await run('pvecm status');
   expect(code).not.toBe(0);
   expect(err).toContain('pvecm create NAME');
 });
 
-it('a witness has a line and a column of its own', async () => {
+it('pvecm status shows a witness as a Qdevice, and qdevice remove deletes it', async () => {
   answer(1, [1, 2, 3], { state: 'member', witness: { name: 'nas', votes: 1, online: 1 }, behind: ['pve3'] });
   const { out } = await run('pvecm status');
   expect(out).toMatch(/^Expected votes: +4$/m);
@@ -122,14 +122,14 @@ it('a witness has a line and a column of its own', async () => {
   });
 });
 
-it('the setup of a witness prints the command for the other machine', async () => {
+it('pvecm qdevice setup prints the command to run on the witness machine', async () => {
   daemon.handle = () => ({ body: { data: { hostname: '10.0.0.1', fingerprint: 'AB:CD', token: 'secret' } } });
   const { out } = await run('pvecm qdevice setup');
   expect(out).toContain('sudo ./ryokan witness 10.0.0.1 --fingerprint AB:CD\n');
   expect(out).toContain('secret');
 });
 
-it('pvecm delnode shows what follows from it, then removes the node', async () => {
+it('pvecm delnode prints the preflight checks and then removes the node', async () => {
   const checks = [
     { state: 'ok', text: 'Votes: 3' },
     { state: 'warning', text: 'it is running' },
@@ -147,14 +147,14 @@ it('pvecm delnode shows what follows from it, then removes the node', async () =
 it.each([
   ['pvecm keygen /root/key', 'pvecm updatecerts'],
   ['pvecm mtunnel --migration_network 10.0.0.0/24 --get_migration_ip', 'qm migrate'],
-])('%s says what to use instead', async (words, instead) => {
+])('%s fails and names its replacement', async (words, instead) => {
   const { code, err } = await run(words);
   expect(code).not.toBe(0);
   expect(err).toContain(instead);
   expect(daemon.received).toEqual([]);
 });
 
-it('a node that was removed says so, and what it can do', async () => {
+it('pvecm status on a removed node reports the removal and suggests pvecm leave', async () => {
   answer(0, [1], { state: 'removed', cluster: 'home', removed: 1 });
   const { code, out, err } = await run('pvecm status');
   expect(code).not.toBe(0);
@@ -163,7 +163,7 @@ it('a node that was removed says so, and what it can do', async () => {
   expect(err).toContain('pvecm leave');
 });
 
-it('pvecm add asks for the password unless it has a token', async () => {
+it('pvecm add prompts for the password, or for the token with --join-token', async () => {
   const { manifest } = buildCliManifest([clusterJoin], '1.2.3');
   const asked: string[] = [];
   const askSecret = async (prompt: string) => {
@@ -191,7 +191,7 @@ it('pvecm add asks for the password unless it has a token', async () => {
   expect(asked).toEqual(["Please enter superuser (root) password for '10.0.0.1': ", 'join-token: ']);
 });
 
-it('pvecm add shows the fingerprint of an unknown host, and goes on after a yes', async () => {
+it('pvecm add asks the user to confirm the fingerprint of an untrusted host', async () => {
   const { manifest } = buildCliManifest([clusterJoin], '1.2.3');
   const asked: string[] = [];
   daemon.handle = () => ({ body: { data: null } });

@@ -21,7 +21,7 @@ function programEndsAfter(rounds: number): void {
   };
 }
 
-it('sends the words as they are, waits and shows how it ended', async () => {
+it('sends the arguments unchanged, polls until exit and prints the result', async () => {
   programEndsAfter(3);
   const { code, out } = await run('qm guest exec 100 -- ls -l /');
   expect(code).toBe(0);
@@ -33,7 +33,7 @@ it('sends the words as they are, waits and shows how it ended', async () => {
   );
 });
 
-it('gives the pid when it does not wait, or not long enough', async () => {
+it('prints the PID when it runs asynchronously or times out', async () => {
   programEndsAfter(Number.POSITIVE_INFINITY);
   expect(JSON.parse((await run('qm guest exec 100 --synchronous 0 sleep')).out)).toEqual({ pid: 7 });
   expect(daemon.received).toHaveLength(1);
@@ -45,7 +45,7 @@ it('gives the pid when it does not wait, or not long enough', async () => {
   expect((await run('qm guest exec 100 --synchronous 0 --timeout 5 sleep')).code).toBe(2);
 });
 
-it('passes the standard input on', async () => {
+it('forwards stdin with --pass-stdin', async () => {
   programEndsAfter(1);
   await run('qm guest exec 100 --pass-stdin 1 -- cat', {
     readText: (path) => (path === '/dev/stdin' ? 'from outside' : '{"node":"pve1"}'),
@@ -53,7 +53,7 @@ it('passes the standard input on', async () => {
   expect(daemon.received[0]?.params.get('input-data')).toBe('from outside');
 });
 
-it('asks for the password of a guest user', async () => {
+it('prompts for the password of a guest user', async () => {
   daemon.handle = () => ({ body: { data: { result: {} } } });
   expect(await run('qm guest passwd 100 debian')).toMatchObject({ code: 0, out: '' });
   expect(daemon.received[0]?.params.get('password')).toBe('secret');

@@ -8,7 +8,7 @@ import { runTest } from '../test-support.ts';
 const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });
 
-it('status prints a line for each part', async () => {
+it('status prints one line per status entry', async () => {
   const data = [
     { type: 'quorum', status: 'OK' },
     { type: 'service', status: 'vm:100 (pve1, started)' },
@@ -17,7 +17,7 @@ it('status prints a line for each part', async () => {
   expect((await run('ha-manager status')).out).toBe('quorum OK\nservice vm:100 (pve1, started)\n');
 });
 
-it('config prints resources as their file has them', async () => {
+it('config prints resources in config file format', async () => {
   const data = [
     { sid: 'vm:101', type: 'vm', state: 'stopped', max_restart: 1, digest: 'x' },
     { sid: 'ct:100', type: 'ct', state: 'started', comment: 'mail' },
@@ -30,7 +30,7 @@ it('config prints resources as their file has them', async () => {
   );
 });
 
-it('what-if prints where guests start, and nodes without enough memory', async () => {
+it('what-if prints where guests would start and which nodes would run out of memory', async () => {
   const guests = [
     { vmid: 100, type: 'qemu', name: 'web', outcome: 'recovered', target: 'pve2', seconds: 18 },
     { vmid: 101, type: 'lxc', outcome: 'lost', reason: 'It is not an HA resource' },
@@ -42,7 +42,7 @@ it('what-if prints where guests start, and nodes without enough memory', async (
   expect(out).toContain('Node pve2 would not have enough memory: its guests could use 150 % of it.');
 });
 
-it('add says what high availability means for the guest', async () => {
+it('add prints HA advice to stderr', async () => {
   const advice = 'When its node loses contact with the cluster, the node is reset';
   daemon.handle = ({ verb }) => ({ body: { data: verb === 'GET' ? [{ advice }] : null } });
   const { manifest } = buildCliManifest([haResourceCreate], '1.0');

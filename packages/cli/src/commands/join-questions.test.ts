@@ -9,7 +9,7 @@ import { createServer } from 'node:tls';
 import { expect, it } from 'vitest';
 import { hostCertificate } from './join-questions.ts';
 
-it('shows the certificate of a host, which nobody vouches for', async () => {
+it('returns the fingerprint of a self-signed certificate and marks it as untrusted', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-cert-'));
   const [key, cert] = [join(folder, 'key'), join(folder, 'cert')];
   const request = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
@@ -29,7 +29,7 @@ it('shows the certificate of a host, which nobody vouches for', async () => {
   }
 });
 
-it('says nothing of a host that does not answer', async () => {
+it('returns undefined when the host refuses the connection', async () => {
   const server = createPlainServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;

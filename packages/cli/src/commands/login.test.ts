@@ -27,13 +27,13 @@ const login = (processes: Readonly<Record<number, Process>>) =>
   );
 const listener = { parent: 1, start: 10, name: 'sshd', title: 'sshd: /usr/sbin/sshd -D [listener]' };
 
-test('a login at the node itself', () => {
+test('returns undefined for a local console login', () => {
   expect(
     login({ 100: { parent: 90, start: 500 }, 90: { parent: 1, start: 20, name: 'login' } }),
   ).toBeUndefined();
 });
 
-test('the SSH connection is as old as the outermost process that serves it', () => {
+test('returns the start time of the outermost sshd process of the connection', () => {
   const processes = {
     100: { parent: 90, start: 500, environment: 'A=1\0SSH_CONNECTION=192.0.2.1 1 192.0.2.2 22\0' },
     90: { parent: 80, start: 310, name: 'sshd', title: 'sshd: admin@pts/0' },
@@ -43,7 +43,7 @@ test('the SSH connection is as old as the outermost process that serves it', () 
   expect(login(processes)).toBe(300);
 });
 
-test('tmux outlives the connection that it was started in', () => {
+test('returns 0 inside a tmux session that has outlived its SSH connection', () => {
   const environment = 'SSH_CONNECTION=192.0.2.1 1 192.0.2.2 22\0';
   expect(
     login({
@@ -53,7 +53,7 @@ test('tmux outlives the connection that it was started in', () => {
   ).toBe(0);
 });
 
-test('the console in a browser is as old as its login', () => {
+test('returns the start time of the login process for a browser console', () => {
   const processes = {
     100: { parent: 90, start: 500 },
     90: { parent: 40, start: 400, name: 'login' },

@@ -21,7 +21,7 @@ const apply = (options: TestRun = {}) =>
 const confirmations = () =>
   daemon.received.filter(({ verb, path }) => verb === 'PUT' && path.endsWith('/pending-change')).length;
 
-it('asks at the node itself', async () => {
+it('prompts for confirmation on a local terminal', async () => {
   phases.splice(0, 9, 'kept', 'applying', 'waiting');
   let asked = '';
   const askLine = async (prompt: string) => {
@@ -33,7 +33,7 @@ it('asks at the node itself', async () => {
   expect(asked).toContain('within 40 seconds');
 });
 
-it('demands another login where the present one is older than the change', async () => {
+it('requires confirmation from a new login when run in a remote session', async () => {
   phases.splice(0, 9, 'waiting', 'waiting', 'kept');
   const kept = await apply({ loginOverNetwork: () => 5 });
   expect(kept.out).toContain("log in to the node again and run 'ryokan network keep' within 40 seconds");
@@ -45,14 +45,14 @@ it('demands another login where the present one is older than the change', async
   expect(reverted.code).not.toBe(0);
 });
 
-it('waits for another command where nobody can press a key', async () => {
+it('waits for ryokan network keep when stdin is not a terminal', async () => {
   phases.splice(0, 9, 'waiting', 'kept');
   const { code, out } = await apply();
   expect(out).toContain("To keep it, run 'ryokan network keep' within 40 seconds");
   expect([code, confirmations()]).toEqual([0, 0]);
 });
 
-it('shows changes, problems and a trial as text', () => {
+it('formats pending changes, problems and the trial state as text', () => {
   const show = (data: object) => networkStatus(data, undefined as never);
   const problems = [{ severity: 'error', text: 'The bond bond0 has no ports.' }];
   const trial = {

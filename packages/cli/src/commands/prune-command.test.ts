@@ -8,7 +8,7 @@ const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket
 const asked = () =>
   daemon.received.map(({ verb, path, params }) => [`${verb} ${path}`, Object.fromEntries(params)]);
 
-it('shows what would go, guest by guest', async () => {
+it('prints a preview sorted by guest and time with --dry-run', async () => {
   const backup = (vmid: number, ctime: number, mark: string) => ({
     volid: `local:backup/${vmid}-${ctime}`,
     type: 'qemu',
@@ -33,7 +33,7 @@ it('shows what would go, guest by guest', async () => {
   ]);
 });
 
-it('removes by the settings of the storage unless there are others', async () => {
+it('sends no retention settings when no keep option is given', async () => {
   daemon.handle = () => ({ body: { data: null } });
   expect((await run('pvesm prune-backups local')).code).toBe(0);
   expect(asked()).toEqual([['DELETE /nodes/pve1/storage/local/prunebackups', {}]]);

@@ -6,7 +6,7 @@ import { runTest } from '../test-support.ts';
 const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });
 
-it('lists what the catalogue offers, by section', async () => {
+it('lists available templates sorted and filtered by section', async () => {
   const offer = (section: string, template: string) => ({ section, template });
   const data = [offer('system', 'b.tar.zst'), offer('mail', 'm.tar.zst'), offer('system', 'a.tar.zst')];
   daemon.handle = () => ({ body: { data } });
@@ -28,7 +28,7 @@ it('lists the templates of a storage', async () => {
   expect(daemon.received[0]?.params.get('content')).toBe('vztmpl');
 });
 
-it('removes templates and nothing else', async () => {
+it('removes a template and rejects volumes of other content types', async () => {
   daemon.handle = () => ({ body: { data: null } });
   expect((await run('pveam remove local:vztmpl/a.tar.zst')).code).toBe(0);
   const [asked] = daemon.received;
@@ -39,7 +39,7 @@ it('removes templates and nothing else', async () => {
   expect(daemon.received).toHaveLength(1);
 });
 
-it('has templates built, in the storage local unless another is named', async () => {
+it('requests a template build on the storage local unless --storage is given', async () => {
   daemon.handle = () => ({ status: 400, body: { data: null, message: 'no' } });
   await run('template build debian --suite trixie --mirror http://mirror.example/debian');
   await run('template build ubuntu --storage nas');

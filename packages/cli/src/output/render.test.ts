@@ -8,8 +8,8 @@ const plain = { ...style, border: false };
 const options = (given = {}, border = true) =>
   outputOptions(given, { unicode: true, columns: undefined }, border);
 
-describe('widths', () => {
-  it('counts wide characters twice and combining ones not at all', () => {
+describe('text width', () => {
+  it('counts wide characters as two columns and combining characters as zero', () => {
     expect(textWidth('旅館')).toBe(4);
     expect(textWidth('ｶﾅ')).toBe(2);
     expect(textWidth('ＡＢ')).toBe(4);
@@ -19,20 +19,20 @@ describe('widths', () => {
     expect(textWidth('Grüße')).toBe(5);
   });
 
-  it('cuts and wraps by columns', () => {
+  it('splits and wraps text by display width', () => {
     expect(chunks('旅館管理', 5)).toEqual(['旅館', '管理']);
     expect(wrap('one two three', 7)).toEqual(['one two', 'three']);
     expect(wrap('a\n\nb', 7)).toEqual(['a', '', 'b']);
     expect(wrap('abcdefghij', 4)).toEqual(['abcd', 'efgh', 'ij']);
   });
 
-  it('lets no escape sequence through', () => {
+  it('neutralizes terminal escape sequences and control characters', () => {
     expect(printable('a\x1b[2Jb\u009bc\rd\te\n')).toBe('a^[[2Jb\ufffdc^Md\te\n');
   });
 });
 
 describe('tables', () => {
-  it('aligns East Asian names', () => {
+  it('aligns columns that contain East Asian characters', () => {
     const text = table(
       [{ title: 'name' }, { title: 'n', align: 'right' }],
       [
@@ -55,12 +55,12 @@ describe('tables', () => {
     );
   });
 
-  it('draws with ASCII where the locale has nothing else, and without a header when asked', () => {
+  it('draws ASCII borders without Unicode support and can omit the header', () => {
     const text = table([{ title: 'a' }], [['x']], { ...style, unicode: false, header: false });
     expect(text).toBe('+---+\n| x |\n+---+\n');
   });
 
-  it('sets plain columns apart by blanks and leaves none at the end', () => {
+  it('separates borderless columns with spaces and trims trailing whitespace', () => {
     const text = table(
       [{ title: 'ID' }, { title: 'NAME' }],
       [
@@ -72,15 +72,15 @@ describe('tables', () => {
     expect(text).toBe('ID   NAME\n1    a\n100\n');
   });
 
-  it('wraps the widest column to the terminal', () => {
+  it('wraps the widest column to fit the terminal width', () => {
     const text = table([{ title: 'a' }, { title: 'b' }], [['x'.repeat(30), 'y']], { ...style, width: 24 });
     expect(Math.max(...text.split('\n').map(textWidth))).toBe(24);
     expect(text.match(/x/g)).toHaveLength(30);
   });
 });
 
-describe('values', () => {
-  it('writes sizes, times and shares for people', () => {
+describe('value formatting', () => {
+  it('formats sizes, durations, timestamps and percentages', () => {
     expect(bytes(1536)).toBe('1.50 KiB');
     expect(bytes(17)).toBe('17 B');
     expect(bytes(2 ** 40)).toBe('1.00 TiB');
@@ -96,26 +96,26 @@ describe('values', () => {
   });
 });
 
-describe('results', () => {
+describe('result rendering', () => {
   const shape = { kind: 'list', fields: [{ name: 'b' }, { name: 'a' }, { name: 'unused' }] } as const;
 
-  it('shows declared columns that occur, then others', () => {
+  it('prints the declared columns that have values, followed by undeclared ones', () => {
     const text = resultText([{ a: 1, z: 2 }, { b: 'x' }], shape, undefined, options({ noborder: '1' }));
     expect(text).toBe('b  a  z\n   1  2\nx\n');
   });
 
-  it('shows an object as lines or as a table', () => {
+  it('prints an object as key-value lines or as a table', () => {
     const object = { kind: 'object' } as const;
     expect(resultText({ b: 'x\ny', a: 1 }, object, undefined, options({}, false))).toBe('a: 1\nb: x%0Ay\n');
     expect(resultText({ a: 1 }, object, undefined, options())).toContain('│ a   │ 1     │');
   });
 
-  it('shows nothing for nothing', () => {
+  it('prints nothing for null or an empty list', () => {
     expect(resultText(null, { kind: 'none' }, undefined, options())).toBe('');
     expect(resultText([], shape, undefined, options())).toBe('');
   });
 
-  it('refuses formats it does not have', () => {
+  it('rejects an unknown output format and a non-numeric limit', () => {
     expect(() => options({ 'output-format': 'xml' })).toThrow('must be one of text, json, json-pretty, yaml');
     expect(() => options({ limit: 'x' })).toThrow('--limit');
   });

@@ -3,7 +3,7 @@ import { rehearsable, rehearse } from '../config-store/dry-run.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { readUserConfig, userCfg } from './access-documents.ts';
 
-it('reads users once for each state of them, also of one that is only tried', async () => {
+it('caches the parsed user config until it changes, with a separate cache for dry runs', async () => {
   const store = rehearsable(new MemoryStore());
   const write = (name: string) => store.commit([], [{ path: userCfg, text: `user:${name}@pve:1:0:::::\n` }]);
   const present = () => [...readUserConfig(store).users.keys()].filter((user) => user !== 'root@pam');

@@ -62,7 +62,7 @@ async function addUser(id: string): Promise<void> {
 const seconds = () => Math.floor(now / 1000);
 
 describe('first start', { timeout: 60_000 }, () => {
-  it('makes users and secrets that only root can read', () => {
+  it('creates the initial users and secret files that only root can read', () => {
     expect(firstPassword).toMatch(/^[A-Za-z2-9]{20}$/);
     for (const path of [paths.initialPassword, join(paths.pki, 'ticket.key'), join(paths.pki, 'csrf.key')]) {
       expect(statSync(path).mode & 0o777, path).toBe(0o600);
@@ -73,7 +73,7 @@ describe('first start', { timeout: 60_000 }, () => {
     for (const doc of firstDocs) expect(doc.text).not.toContain(firstPassword);
   });
 
-  it('changes nothing when it comes again', async () => {
+  it('changes nothing when it runs a second time', async () => {
     const files = [paths.initialPassword, join(paths.pki, 'ticket.key'), join(paths.pki, 'csrf.key')];
     const before = files.map((path) => readFileSync(path, 'utf8'));
     expect(await initializeAccess(store, paths)).toEqual({ created: false });
@@ -81,7 +81,7 @@ describe('first start', { timeout: 60_000 }, () => {
     await access.login({ username: 'admin@pve', password });
   });
 
-  it('completes what a power cut left after the password file', async () => {
+  it('recovers from a power failure that occurred after the password file was written', async () => {
     const empty = new MemoryStore();
     expect(await initializeAccess(empty, paths)).toEqual({ created: true });
     const given = readFileSync(paths.initialPassword, 'utf8').trim();
@@ -99,7 +99,7 @@ describe('first start', { timeout: 60_000 }, () => {
     service.close();
   });
 
-  it('says which key file is damaged and what to do', () => {
+  it('reports which key file is corrupt and how to fix it', () => {
     const file = join(paths.pki, 'ticket.key');
     const key = readFileSync(file);
     writeFileSync(file, 'nonsense');
@@ -111,7 +111,7 @@ describe('first start', { timeout: 60_000 }, () => {
 });
 
 describe('password login', () => {
-  it('answers with ticket, CSRF token and capabilities', async () => {
+  it('returns a ticket, a CSRF token and the capabilities', async () => {
     const login = await access.login({ username: 'admin', realm: 'pve', password });
     expect(login.username).toBe('admin@pve');
     expect(login.cap?.vms?.['VM.Allocate']).toBe(1);
@@ -145,14 +145,17 @@ describe('password login', () => {
     ['', 'pve', 'whatever'],
     ['__proto__', 'pve', 'whatever'],
     ['admin@pve:x', undefined, 'whatever'],
-  ])('refuses %j in realm %j with the password %j, always in the same words', async (user, realm, given) => {
-    await expect(access.login({ username: user, realm: realm, password: given })).rejects.toMatchObject({
-      code: 'unauthenticated',
-      message: 'authentication failure',
-    });
-  });
+  ])(
+    'rejects user %j in realm %j with password %j using the same generic message',
+    async (user, realm, given) => {
+      await expect(access.login({ username: user, realm: realm, password: given })).rejects.toMatchObject({
+        code: 'unauthenticated',
+        message: 'authentication failure',
+      });
+    },
+  );
 
-  it('refuses who has no password, is disabled, expired or has a second factor, with the right password too', async () => {
+  it('rejects users who have no password, are disabled or expired, or lack their second factor', async () => {
     await createUser(store, 'empty@pve', {}, 'root@pam');
     await expect(access.login({ username: 'empty@pve', password: '' })).rejects.toThrow(
       'authentication failure',
@@ -167,7 +170,7 @@ describe('password login', () => {
     await access.login({ username: 'admin@pve', password });
   });
 
-  it('a ticket in place of the password renews the login, for the same user and within its life', async () => {
+  it('renews a login with an unexpired ticket of the same user in place of the password', async () => {
     const first = await access.login({ username: 'admin@pve', password });
     now += 3600_000;
     const second = await access.login({ username: 'admin', realm: 'pve', password: first.ticket });
@@ -182,7 +185,7 @@ describe('password login', () => {
     expect(access.authenticate({ ticket: second.ticket }, false).user).toBe('admin@pve');
   });
 
-  it('makes one address wait after ten failures, and nobody else', async () => {
+  it('rate-limits a user at one address after ten failures without affecting other logins', async () => {
     await addUser('bob@pve');
     const login = (user: string, given: string, remote: string) =>
       access.login({ username: user, password: given }, { remote, agent: '' });
@@ -199,8 +202,8 @@ describe('password login', () => {
   });
 });
 
-describe('every request', () => {
-  it('names what is wrong with the credentials', async () => {
+describe('request authentication', () => {
+  it('reports the reason why credentials are invalid', async () => {
     const { ticket, CSRFPreventionToken } = await access.login({ username: 'admin@pve', password });
     const reason = (credentials: Parameters<AccessService['authenticate']>[0], needCsrf = false) => {
       try {
@@ -233,7 +236,7 @@ describe('every request', () => {
     expect(reason({ ticket })).toBe('invalid PVE ticket');
   });
 
-  it('refuses a disabled, expired or removed user at once', async () => {
+  it('immediately rejects a disabled, expired or removed user', async () => {
     const logIn = async () => (await access.login({ username: 'admin@pve', password })).ticket;
     const ticket = await logIn();
     const { secret } = await createToken(store, 'admin@pve', 'ci', {}, 'root@pam');
@@ -253,7 +256,7 @@ describe('every request', () => {
     expect(() => access.authenticate(both[1] as { apiToken: string }, false)).toThrow('invalid token value!');
   });
 
-  it('survives a document that somebody broke: root@pam and who can still be read get in', async () => {
+  it('keeps root@pam and valid users working when user.cfg contains corrupt lines', async () => {
     const { ticket } = await access.login({ username: 'admin@pve', password });
     const text = store.get(userCfg)?.text ?? '';
     await store.commit([], [{ path: userCfg, text: `\u0001garbage:::\nacl:1:\n${text}` }]);
@@ -263,7 +266,7 @@ describe('every request', () => {
 });
 
 describe('API tokens', () => {
-  it('come with = or a blank, need no CSRF token, and end when they should', async () => {
+  it('accepts = or a space as the separator, needs no CSRF token, and rejects an expired token', async () => {
     const { secret } = await createToken(store, 'admin@pve', 'ci', { expire: seconds() + 60 }, 'root@pam');
     expect(secret).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
     const identity = { user: 'admin@pve!ci', isToken: true };
@@ -275,7 +278,7 @@ describe('API tokens', () => {
     );
   });
 
-  it('get a new secret, and the old one ends at once', async () => {
+  it('invalidates the old secret immediately when a token is regenerated', async () => {
     const { secret } = await createToken(store, 'admin@pve', 'ci', {}, 'root@pam');
     const next = (await changeToken(store, 'admin@pve', 'ci', { regenerate: true }, 'root@pam')).secret;
     expect(() => access.authenticate({ apiToken: `admin@pve!ci=${secret}` }, false)).toThrow(
@@ -284,7 +287,7 @@ describe('API tokens', () => {
     access.authenticate({ apiToken: `admin@pve!ci=${next}` }, false);
   });
 
-  it('are stored as hashes; plain secrets of another product work and become hashes', async () => {
+  it('stores secrets as hashes, and accepts and converts imported plaintext secrets', async () => {
     const plain = '11111111-2222-3333-4444-555555555555';
     await createToken(store, 'admin@pve', 'old', {}, 'root@pam');
     await store.commit([], [{ path: tokenCfg, text: `admin@pve!old ${plain}\n` }]);
@@ -302,7 +305,7 @@ describe('API tokens', () => {
     }
   });
 
-  it('of a removed user do not come back with a new user of the same name', async () => {
+  it('does not revive the tokens of a removed user when the name is reused', async () => {
     await addUser('bob@pve');
     await access.login({ username: 'bob@pve', password });
     const { secret } = await createToken(store, 'bob@pve', 'ci', {}, 'root@pam');
@@ -316,8 +319,8 @@ describe('API tokens', () => {
   });
 });
 
-describe('changes', () => {
-  it('of many callers at once are all kept', async () => {
+describe('access config updates', () => {
+  it('keeps all concurrent updates and lets only one of several duplicate creations succeed', async () => {
     await Promise.all(
       Array.from({ length: 10 }, (_, i) => createUser(store, `u${i}@pve`, { comment: `c${i}` }, 'root@pam')),
     );
@@ -328,7 +331,7 @@ describe('changes', () => {
     expect(same.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
   });
 
-  it('write nothing when the edit throws, and name their author', async () => {
+  it('writes nothing when the edit throws and records the author of a successful edit', async () => {
     const before = store.get(userCfg)?.revision;
     await expect(
       editAccess(store, 'ann@pve', ({ config }) => {

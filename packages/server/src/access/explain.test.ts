@@ -31,8 +31,8 @@ const effects = (user: string, path: string, privilege: Parameters<typeof explai
 
 type Rows = readonly (readonly [rule: string, effect: RuleEffect])[];
 
-describe('an explanation', () => {
-  it('names the rule that grants, and those that it replaces', () => {
+describe('explain', () => {
+  it('reports the granting rule and the rules that it replaces', () => {
     const { granted, reason, needed } = explain(config, 'ann@pve', '/vms/100', 'VM.Console');
     expect({ granted, needed }).toEqual({ granted: true, needed: [] });
     expect(String(reason)).toBe("VM.Console is granted by role PVEVMUser for user 'ann@pve' on /vms");
@@ -42,7 +42,7 @@ describe('an explanation', () => {
     ] satisfies Rows);
   });
 
-  it('tells that a rule further down gives less, and what to give there', () => {
+  it('reports a deeper rule that grants less and suggests a role for that path', () => {
     const { granted, reason, needed } = explain(config, 'ann@pve', '/vms/101', 'VM.Console');
     expect(granted).toBe(false);
     expect(String(reason)).toBe(
@@ -53,13 +53,13 @@ describe('an explanation', () => {
     expect(needed[0]?.roles[0]).toBe('PVEVMUser');
   });
 
-  it('says which roles a new rule would push aside', () => {
+  it('lists the inherited roles that a new rule would replace', () => {
     const [need] = explain(config, 'ann@pve', '/vms/100', 'VM.Migrate').needed;
     expect(need).toMatchObject({ path: '/vms/100', keep: ['PVEVMUser'] });
     expect(need?.roles).not.toContain('PVEVMUser');
   });
 
-  it('of NoAccess names it and what it takes away', () => {
+  it('reports a NoAccess rule and suggests removing it', () => {
     const { reason, needed } = explain(config, 'ann@pve', '/vms/102', 'VM.Audit');
     expect(String(reason)).toBe(
       "role NoAccess for user 'ann@pve' on /vms/102 revokes all privileges of 'ann@pve' on /vms/102",
@@ -75,7 +75,7 @@ describe('an explanation', () => {
     ] satisfies Rows);
   });
 
-  it('knows rules that hold on their own path only', () => {
+  it('marks rules that do not propagate', () => {
     expect(String(explain(config, 'bob@pve', '/nodes/a', 'Sys.Console').reason)).toBe(
       "role PVEAuditor for group 'ops' on / applies on /nodes/a and does not include Sys.Console",
     );
@@ -85,7 +85,7 @@ describe('an explanation', () => {
     ]);
   });
 
-  it('goes by the pools of a guest', () => {
+  it("considers the rules on a guest's pool", () => {
     expect(String(explain(config, 'cyd@pve', '/vms/200', 'VM.Console').reason)).toBe(
       "VM.Console is granted by role PVEVMUser for user 'cyd@pve' on /pool/web (by pool 'web')",
     );
@@ -99,7 +99,7 @@ describe('an explanation', () => {
     ] satisfies Rows);
   });
 
-  it('of a token shows both sides: its own rules and those of its user', () => {
+  it('checks both the token and its user for a privilege-separated token', () => {
     const { granted, checks, needed } = explain(config, 'ann@pve!sep', '/vms/100', 'VM.Console');
     expect(granted).toBe(false);
     expect(checks.map((check) => [check.subject, check.granted])).toEqual([
@@ -111,7 +111,7 @@ describe('an explanation', () => {
     expect(all.checks.map(({ subject }) => subject)).toEqual(['ann@pve']);
   });
 
-  it('of root@pam needs no rules, but its separated tokens do', () => {
+  it('checks no rules for root@pam, but does for its privilege-separated tokens', () => {
     expect(explain(config, 'root@pam', '/vms/1', 'VM.Audit')).toMatchObject({ granted: true, checks: [] });
     expect(explain(config, 'root@pam!sep', '/', 'VM.Audit').checks.map(({ subject }) => subject)).toEqual([
       'root@pam!sep',

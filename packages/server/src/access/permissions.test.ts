@@ -133,11 +133,11 @@ function union(...names: string[]): readonly string[] {
 }
 
 describe('privileges', () => {
-  it.each(rows)('%s on %s', (user, path, expected, why) => {
+  it.each(rows)('computes the privileges of %s on %s', (user, path, expected, why) => {
     expect([...heldOn(config, user, path).set].sort(), why).toEqual([...expected].sort());
   });
 
-  it('are explained as they are decided, for everybody, everywhere', () => {
+  it('explain agrees with the evaluator for every user, token and path', () => {
     const asked = [
       ...new Set(rows.map(([, path]) => path)),
       '/pool/web',
@@ -165,7 +165,7 @@ describe('privileges', () => {
     expect(wrong).toEqual([]);
   }, 60_000);
 
-  it('tells whether a privilege holds further down', () => {
+  it('reports whether a privilege propagates', () => {
     const flag = (user: string, path: string, priv: 'VM.Audit' | 'VM.Clone') =>
       heldOn(config, user, path).propagate.get(priv);
     expect(flag('ann@pve', '/vms', 'VM.Audit')).toBe(true);
@@ -177,12 +177,12 @@ describe('privileges', () => {
     expect(flag('dan@pve', '/vms/200', 'VM.Audit')).toBe(true);
   });
 
-  it('answers again from memory with the same object, and shares it between equal sets of roles', () => {
+  it('returns the same cached object for repeated queries and for equal role sets', () => {
     expect(heldOn(config, 'ann@pve', '/vms/150')).toBe(heldOn(config, 'ann@pve', '/vms/150'));
     expect(heldOn(config, 'ann@pve', '/vms/151')).toBe(heldOn(config, 'ann@pve', '/vms/150'));
   });
 
-  it('tells what is held on every path, however deep the rules stand', () => {
+  it('reports the privileges held on all paths, taking deeper rules into account', () => {
     const everywhere = (user: string) => [...heldEverywhere(config, user)].sort();
     expect(everywhere('root@pam')).toEqual([...all].sort());
     expect(everywhere('root@pam!full')).toEqual([...all].sort());
@@ -196,7 +196,7 @@ describe('privileges', () => {
     expect(everywhere('root@pam!gone')).toEqual([]);
   });
 
-  it('what is held everywhere is cut to what every deeper rule grants, and is there on each path', () => {
+  it('limits the privileges held on all paths to those that every deeper rule grants', () => {
     const deeper = parseUserConfig(`
 user:ann@pve:1:0:::::
 user:bob@pve:1:0:::::
@@ -227,7 +227,7 @@ acl:1:/sdn:@ops:PVESDNUser:
     expect([...heldEverywhere(deeper, 'bob@pve')]).toEqual([]);
   });
 
-  it('takes a path apart level by level', () => {
+  it('splits a path into its levels', () => {
     expect(levels('/')).toEqual(['/']);
     expect(levels('/sdn/zones/a')).toEqual(['/', '/sdn', '/sdn/zones', '/sdn/zones/a']);
   });

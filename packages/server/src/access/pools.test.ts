@@ -24,12 +24,12 @@ const change = (pool: string, fields: Partial<PoolChange>, demandTake: (pool: st
   changePool(store, pool, { ...nothing, ...fields }, author, demandTake);
 
 describe('pools', () => {
-  it('are lines of user.cfg', async () => {
+  it('stores a pool as a line in user.cfg', async () => {
     await change('web', { vms: [201, 100], storages: ['fast'] });
     expect(store.get(userCfg)?.text).toContain('pool:web:front end%3A %E8%A1%A8:100,201:fast:\n');
   });
 
-  it('nest three deep, each in one that is there', async () => {
+  it('nests pools three levels deep and rejects a missing parent or duplicate name', async () => {
     await expect(createPool(store, 'mail/in', '', author)).rejects.toThrow(
       "parent 'mail' of pool 'mail/in' does not exist",
     );
@@ -38,7 +38,7 @@ describe('pools', () => {
     await expect(createPool(store, 'web', '', author)).rejects.toThrow("pool 'web' already exists");
   });
 
-  it('give rights to their members, those of nested ones included', async () => {
+  it('applies pool permissions to members, including members of nested pools', async () => {
     await createPool(store, 'web/a', '', author);
     await createPool(store, 'web/b', '', author);
     await change('web', { vms: [100] });
@@ -48,7 +48,7 @@ describe('pools', () => {
     expect([100, 101, 102, 103].map(sees)).toEqual([true, false, true, false]);
   });
 
-  it('have a guest in one of them only, and move it when told and allowed', async () => {
+  it('moves a guest between pools only with allowMove and permission on the old pool', async () => {
     await change('web', { vms: [100] });
     await expect(change('db', { vms: [100] })).rejects.toThrow(/Parameter verification failed/);
     const refuse = (pool: string) => {
@@ -61,13 +61,13 @@ describe('pools', () => {
     expect([...(config().pools.get('web')?.vms ?? [])]).toEqual([]);
   });
 
-  it('may share a storage', async () => {
+  it('allows a storage in several pools, but only once in each', async () => {
     await change('web', { storages: ['fast'] });
     await change('db', { storages: ['fast'] });
     await expect(change('db', { storages: ['fast'] })).rejects.toThrow(/Parameter verification failed/);
   });
 
-  it('let members go, all of the named or none', async () => {
+  it('removes either all of the listed members or none', async () => {
     await addToPool(store, 'web', 100, author);
     await expect(change('web', { vms: [100, 101], remove: true })).rejects.toThrow();
     expect(poolOf(config(), 100)).toBe('web');
@@ -75,7 +75,7 @@ describe('pools', () => {
     expect(poolOf(config(), 100)).toBeUndefined();
   });
 
-  it('go when they are empty, with their rules; what no longer exists does not hold them', async () => {
+  it('deletes only an empty pool, with its ACL rules, ignoring members that no longer exist', async () => {
     await createPool(store, 'web/a', '', author);
     await change('web', { vms: [100], storages: ['fast'] });
     const remove = (existing = everything) => removePool(store, 'web', existing, author);
@@ -89,7 +89,7 @@ describe('pools', () => {
     await expect(remove()).rejects.toThrow("pool 'web' does not exist");
   });
 
-  it('of a document that has a guest twice keep it in the first', async () => {
+  it('keeps a guest in the first pool when user.cfg lists it in two', async () => {
     await store.commit([], [{ path: userCfg, text: 'pool:a::100,101:::\npool:b::101,102:::\n' }], { author });
     expect(poolOf(config(), 101)).toBe('a');
     expect([...(config().pools.get('b')?.vms ?? [])]).toEqual([102]);

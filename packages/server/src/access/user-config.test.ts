@@ -23,7 +23,7 @@ acl:1:/vms/100:admin@pve!ci:PVEAuditor:
 `;
 
 describe('user.cfg', () => {
-  it('reads what the public format holds', () => {
+  it('parses the Proxmox VE format', () => {
     const config = parseUserConfig(foreign);
     expect(config.problems).toEqual([]);
     const admin = config.users.get('admin@pve');
@@ -54,7 +54,7 @@ describe('user.cfg', () => {
     expect([...(rolePrivileges(config, 'Starter') ?? [])]).toEqual(['VM.Audit', 'VM.PowerMgmt']);
   });
 
-  it('keeps its meaning over a round trip, and its text over the second', () => {
+  it('round-trips without changing content and formats idempotently', () => {
     const once = formatUserConfig(parseUserConfig(foreign));
     expect(parseUserConfig(once)).toEqual(parseUserConfig(foreign));
     expect(formatUserConfig(parseUserConfig(once))).toBe(once);
@@ -64,7 +64,7 @@ describe('user.cfg', () => {
   });
 
   it.each(['100 %', 'a:b', '日本語 ✓', 'x\ny', '%41', 'tab\there', 'emoji 🎌'])(
-    'keeps the comment %j',
+    'round-trips the comment %j',
     (comment) => {
       const config = parseUserConfig('group:g::');
       const group = config.groups.get('g');
@@ -75,7 +75,7 @@ describe('user.cfg', () => {
     },
   );
 
-  it('has root@pam always, disabled only when the document says so', () => {
+  it('always contains root@pam, which is enabled unless the file disables it', () => {
     expect(parseUserConfig('').users.get('root@pam')?.enable).toBe(true);
     const disabled = parseUserConfig('user:root@pam:0:0:::::');
     expect(disabled.users.get('root@pam')?.enable).toBe(false);
@@ -97,7 +97,7 @@ describe('user.cfg', () => {
     ['future:something:', 'unknown kind of line'],
     ['no colon at all', 'unknown kind of line'],
     ['__proto__:x', 'unknown kind of line'],
-  ])('keeps the line %j without understanding it', (line, problem) => {
+  ])('reports and preserves the unparsable line %j', (line, problem) => {
     const config = parseUserConfig(`${line}\nuser:ok@pve:1:0:::::\n`);
     expect(config.users.has('ok@pve')).toBe(true);
     expect(config.unknown).toEqual([line]);
@@ -105,7 +105,7 @@ describe('user.cfg', () => {
     expect(formatUserConfig(config)).toContain(`${line}\n`);
   });
 
-  it('keeps rules for names that do not exist, and grants nothing for them', () => {
+  it('preserves rules for unknown subjects and roles, but grants nothing for them', () => {
     const config = parseUserConfig(
       'role:R:VM.Audit,VM.Fly:\nacl:1:/:gone@pve,@gone,root@pam!gone:PVEAdmin:\nacl:1:/vms:root@pam:Gone:',
     );
@@ -122,7 +122,7 @@ describe('user.cfg', () => {
     ]);
   });
 
-  it('reads a damaged privsep field as separated', () => {
+  it('treats a malformed privsep field as privilege-separated', () => {
     const config = parseUserConfig('user:a@pve:1:0:::::\ntoken:a@pve!tt:0::x:');
     expect(config.users.get('a@pve')?.tokens.get('tt')?.privsep).toBe(true);
   });
@@ -139,7 +139,7 @@ describe('ACL paths', () => {
     ['/sdn/zones/z/v/100', '/sdn/zones/z/v/100'],
     ['/sdn/zones/localnetwork/vmbr0', '/sdn/zones/localnetwork/vmbr0'],
     ['/mapping/pci/gpu', '/mapping/pci/gpu'],
-  ])('%j is %s', (given, path) => expect(normalizeAclPath(given)).toBe(path));
+  ])('normalizes %j to %s', (given, path) => expect(normalizeAclPath(given)).toBe(path));
 
   it.each([
     '/vms/1',
@@ -151,10 +151,10 @@ describe('ACL paths', () => {
     '/etc',
     '/nodes/a:b',
     '/\n',
-  ])('%j is none', (given) => expect(normalizeAclPath(given)).toBeUndefined());
+  ])('rejects %j', (given) => expect(normalizeAclPath(given)).toBeUndefined());
 });
 
-it('a copy is equal, and a change of it does not reach the original', () => {
+it('copyUserConfig returns an equal copy that shares no state with the original', () => {
   const text = [
     'user:ann@pve:1:0:Ann::::x:',
     'token:ann@pve!ci:0:1::',

@@ -8,7 +8,7 @@ function limited(address: string, now = { time: 0 }) {
   return { limit, now, calls };
 }
 
-test('an address may call often, then ten times a second', () => {
+test('allows a burst of 300 requests per address, then 10 per second', () => {
   const { limit, now, calls } = limited('192.0.2.1');
   expect(calls).toBe(300);
   expect(limit.take('192.0.2.1')).toBe(1);
@@ -20,7 +20,7 @@ test('an address may call often, then ten times a second', () => {
   expect(limit.take('192.0.2.1')).toBe(0);
 });
 
-test('others are not touched, and all of an IPv6 network is one', () => {
+test('shares one limit across an IPv6 /64 and does not limit other addresses', () => {
   const { limit } = limited('2001:db8::1');
   expect(limit.take('2001:db8:0:0:1::5')).toBe(1);
   expect(limit.take('2001:db8:0:1::1')).toBe(0);
@@ -28,7 +28,7 @@ test('others are not touched, and all of an IPv6 network is one', () => {
 });
 
 test.each(['127.0.0.1', '::1', '::ffff:127.0.0.1', 'local'])(
-  '%s is this node, which everybody behind a proxy shares',
+  'does not limit the local address %s, which all clients behind a proxy share',
   (address) => {
     expect(limited(address).calls).toBe(1000);
   },

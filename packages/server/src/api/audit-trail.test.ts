@@ -22,7 +22,7 @@ const methodOf = (id: string): Method => {
 const head = (method: string, url: string) => ({ method, url, remote: '192.0.2.1', agent: 'curl' });
 const remote = '192.0.2.1';
 
-it('records a change with its parameters, those of the path once', () => {
+it('records a change with its parameters and does not repeat the path parameters', () => {
   const method = methodOf('access.groupUpdate');
   trail.record(head('PUT', '/api2/json/access/groups/ops?x=1'), remote, {
     user: 'ann@pve',
@@ -45,7 +45,7 @@ it('records a change with its parameters, those of the path once', () => {
   ]);
 });
 
-it('records logins with the name and never the password, refused ones with the reason', () => {
+it('records logins with the user name and refusal reason but never the password', () => {
   const method = methodOf('access.login');
   const login = { method, params: { username: 'ann', realm: 'pve', password: 'secret one', otp: '123456' } };
   trail.record(head('POST', '/api2/json/access/ticket'), remote, login);
@@ -66,7 +66,7 @@ it('records logins with the name and never the password, refused ones with the r
   expect(JSON.stringify(events)).not.toMatch(/secret one|123456|my secret password/);
 });
 
-it('says nothing of reading, but of reading that was refused to somebody', () => {
+it('records a read only if it was refused to an identified caller', () => {
   const method = methodOf('version');
   const forbidden = new RyokanError('forbidden', 'Permission check failed');
   trail.record(head('GET', '/api2/json/version'), remote, { user: 'ann@pve', method });
@@ -79,7 +79,7 @@ it('says nothing of reading, but of reading that was refused to somebody', () =>
   expect(events).toMatchObject([{ result: 'refused', method: 'GET' }]);
 });
 
-it('says nothing of a confirmation that the page repeats over a new connection', () => {
+it('does not record a confirmation that the UI will retry over a new connection', () => {
   const method = methodOf('nodes.firewall.keep');
   const keep = (text: Text) =>
     trail.record(head('PUT', '/api2/json/nodes/pve1/firewall/pending-change'), remote, {
@@ -95,7 +95,7 @@ it('says nothing of a confirmation that the page repeats over a new connection',
   expect(events).toHaveLength(1);
 });
 
-it('writes only some of many refusals from one address, and others all the same', () => {
+it('rate-limits refusal records per address', () => {
   const error = new RyokanError('unauthenticated', 'No ticket');
   for (let i = 0; i < 100; i++) trail.record(head('POST', '/api2/json/nodes'), remote, { error });
   trail.record(head('POST', '/api2/json/nodes'), '192.0.2.9', { error });
@@ -103,7 +103,7 @@ it('writes only some of many refusals from one address, and others all the same'
   expect(events.filter(({ from }) => from === '192.0.2.9')).toHaveLength(1);
 });
 
-it('knows every secret of the registry by its mark', () => {
+it('finds every secret parameter in the registry marked as `secret`', () => {
   const unmarked = allMethods().flatMap(({ id, params }) =>
     Object.entries(params.properties)
       .filter(([name, schema]) => isSecretParameter(name, schema) && schema.secret !== true)
@@ -112,13 +112,13 @@ it('knows every secret of the registry by its mark', () => {
   expect(unmarked).toEqual([]);
 });
 
-it('cuts what is long', () => {
+it('truncates long values', () => {
   const { comment } =
     withoutSecrets(methodOf('access.groupUpdate'), { comment: 'x'.repeat(500_000) }, key) ?? {};
   expect(String(comment).length).toBeLessThan(250);
 });
 
-it('keeps digests of confidential texts, equal for equal ones', () => {
+it('replaces confidential values with a stable digest', () => {
   const keep = (id: string, params: Record<string, unknown>) =>
     withoutSecrets(methodOf(id), params, key) ?? {};
   const { content } = keep('storage.snippet.write', { content: 'password: hidden' });

@@ -47,7 +47,7 @@ const isTried = (entry: Entry): boolean =>
     ? entry.handler.check !== undefined || entry.handler.plan !== undefined
     : entry.method.dryRun === 'documents' || entry.plan !== undefined;
 
-test('every changing method can be tried out, except for those with a reason', () => {
+test('every mutating method supports dry runs, apart from the listed exceptions', () => {
   const table = new HandlerTable();
   sharedHandlers(table, anything as DaemonServices);
   daemonHandlers(table, anything as DaemonServices);

@@ -50,7 +50,7 @@ async function tryOut(user: string, method: Method, raw: Record<string, unknown>
 it.each([
   ['removing a user', userDelete, { userid: 'com@pve' }],
   ['changing the groups of a user', userUpdate, { userid: 'com@pve', groups: 'team' }],
-])('a dry run of %s shows no lines about others', async (_, method, raw) => {
+])('hides lines about other users in a dry run of %s', async (_, method, raw) => {
   const report = await tryOut('lead@pve', method, raw);
   expect(report.accepted).toBe(1);
   expect(JSON.stringify(report)).not.toContain('hidden@pve');
@@ -58,7 +58,7 @@ it.each([
   expect(report.changes[0]?.hidden).toBeGreaterThan(0);
 });
 
-it('a dry run shows what the caller may read', async () => {
+it('shows the diff lines that the caller may read', async () => {
   const removed = await tryOut('lead@pve', userDelete, { userid: 'com@pve' });
   expect(removed.changes[0]?.diff).toEqual([
     '-user:com@pve:1:0::::::',

@@ -50,7 +50,7 @@ async function act(answer: unknown = upid): Promise<HttpReply> {
 
 const data = async (reply: Promise<HttpReply>) => JSON.parse((await reply).body.toString()).data;
 
-test('a repetition gets the first answer, at once and later, after a restart too', async () => {
+test('replays the first response for concurrent and later retries, also after a restart', async () => {
   const both = await Promise.all([data(calls.run(call(), act)), data(calls.run(call(), act))]);
   expect(both).toEqual([upid, upid]);
   // The order of the parameters does not matter.
@@ -60,7 +60,7 @@ test('a repetition gets the first answer, at once and later, after a restart too
   expect(acted).toBe(1);
 });
 
-test('the key of another caller, or after a day, is another key', async () => {
+test('scopes keys to the caller and expires them after a day', async () => {
   await calls.run(call(), act);
   await calls.run(call({ user: 'b@pve' }), act);
   expect(acted).toBe(2);
@@ -69,7 +69,7 @@ test('the key of another caller, or after a day, is another key', async () => {
   expect(acted).toBe(3);
 });
 
-test('another call with the same key is refused, before and after a restart', async () => {
+test('rejects a different request with the same key, before and after a restart', async () => {
   await calls.run(call(), act);
   const others = [
     call({ raw: { node: 'n', vmid: '101' } }),
@@ -82,13 +82,13 @@ test('another call with the same key is refused, before and after a restart', as
   expect(acted).toBe(1);
 });
 
-test('what failed may be tried again', async () => {
+test('allows a retry after a failure', async () => {
   const failing = () => Promise.reject(new RyokanError('state', 'not now'));
   await expect(calls.run(call(), failing)).rejects.toThrow('not now');
   expect(await data(calls.run(call(), act))).toBe(upid);
 });
 
-test('an answer that may hold a secret is never written down', async () => {
+test('never persists a response that may contain a secret', async () => {
   const secret = { value: 'top-secret' };
   const made = call({ method: clusterOptionsSet });
   expect(await data(calls.run(made, () => act(secret)))).toEqual(secret);
@@ -98,18 +98,18 @@ test('an answer that may hold a secret is never written down', async () => {
   expect(acted).toBe(1);
 });
 
-test('a call that the end of the server broke off is not done twice', async () => {
+test('does not repeat a call that was interrupted by a restart', async () => {
   void calls.run(call(), () => new Promise<HttpReply>(() => {}));
   restart();
   await expect(calls.run(call(), act)).rejects.toThrow('server was stopped');
   expect(acted).toBe(0);
 });
 
-test.each(['', ' ', 'a b', 'x'.repeat(256), 'ü', 'a\n'])('%j is no key', async (key) => {
+test.each(['', ' ', 'a b', 'x'.repeat(256), 'ü', 'a\n'])('rejects the invalid key %j', async (key) => {
   await expect(calls.run(call({ key }), act)).rejects.toThrow('1 to 255 printable');
 });
 
-test('of more than a thousand keys the oldest go', async () => {
+test('evicts the oldest keys beyond 1000', async () => {
   for (let i = 0; i < 1005; i++) {
     db.answers.begin('a@pve', `k${i}`, 'f', i, 0);
   }

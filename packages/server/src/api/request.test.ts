@@ -11,15 +11,18 @@ test.each([
     ['nodes', 'pve1', 'storage', 'local', 'content', 'local:iso', 'a.iso'],
   ],
   ['/api2/json/a+b', 'json', ['a+b']],
-])('path of %s', (url, format, fragments) => {
+])('parses the format and path segments of %s', (url, format, fragments) => {
   expect(parseUrl(url)).toMatchObject({ format, fragments });
 });
 
-test.each(['/', '/api2', '/api3/json/x', '/api2/json/%ff', '/index.html'])('%s is no API path', (url) => {
-  expect(parseUrl(url)).toBeUndefined();
-});
+test.each(['/', '/api2', '/api3/json/x', '/api2/json/%ff', '/index.html'])(
+  'does not treat %s as an API path',
+  (url) => {
+    expect(parseUrl(url)).toBeUndefined();
+  },
+);
 
-test('forms: both separators, plus and percent, repeated and empty keys', () => {
+test('parses forms with both separators, plus and percent encoding, and repeated or empty keys', () => {
   expect({ ...parseForm('a=1&b=2;c=x+y%2Bz&d&a=3&e=%E6%97%A5') }).toEqual({
     a: ['1', '3'],
     b: '2',
@@ -31,7 +34,7 @@ test('forms: both separators, plus and percent, repeated and empty keys', () => 
   expect(Object.entries(parseForm('__proto__=x'))).toEqual([['__proto__', 'x']]);
 });
 
-test('JSON that nests deeply is refused before anything walks through it', () => {
+test('rejects deeply nested JSON before parsing it', () => {
   const nested = (levels: number) => Buffer.from(`{"a":${'['.repeat(levels)}"]\\"["${']'.repeat(levels)}}`);
   expect(parseBody('application/json', nested(15))).toHaveProperty('a');
   for (const levels of [16, 5000, 100_000])
@@ -40,14 +43,14 @@ test('JSON that nests deeply is refused before anything walks through it', () =>
   expect(parseBody('application/json', brackets)).toHaveProperty('b');
 });
 
-test('bodies by content type', () => {
+test('parses bodies by content type', () => {
   expect(parseBody('application/json; charset=utf-8', Buffer.from('{"a":[1]}'))).toEqual({ a: [1] });
   expect(() => parseBody('application/json', Buffer.from('[1]'))).toThrow('must be a JSON object');
   expect(() => parseBody('text/plain', Buffer.from('x'))).toThrow(/unsupported content type/);
   expect(parseBody(undefined, Buffer.alloc(0))).toEqual({});
 });
 
-test('query wins over body, path over both, contradiction is refused', () => {
+test('prefers query over body parameters and rejects conflicts with path parameters', () => {
   expect(mergeParams({ a: 'body', n: 'pve1' }, { a: 'query', _dc: '1' }, { n: 'pve1' })).toEqual({
     a: 'query',
     n: 'pve1',
@@ -55,7 +58,7 @@ test('query wins over body, path over both, contradiction is refused', () => {
   expect(() => mergeParams({ n: 'other' }, {}, { n: 'pve1' })).toThrow('Parameter verification failed.');
 });
 
-test('cookies arrive raw or percent-encoded, and + stays', () => {
+test('reads raw and percent-encoded cookies and preserves +', () => {
   expect(cookieValue('a=1; PVEAuthCookie=PVE:u@pve:AB::x+/=; b=2', 'PVEAuthCookie')).toBe(
     'PVE:u@pve:AB::x+/=',
   );
@@ -65,7 +68,7 @@ test('cookies arrive raw or percent-encoded, and + stays', () => {
   expect(cookieValue('XPVEAuthCookie=1', 'PVEAuthCookie')).toBeUndefined();
 });
 
-test('reasons are one line of ASCII', () => {
+test('reduces a reason phrase to one line of ASCII', () => {
   expect(reasonPhrase('\nfirst 日\r\nX-Injected: 1')).toBe('first ??');
   expect(reasonPhrase('x'.repeat(2000))).toHaveLength(512);
 });

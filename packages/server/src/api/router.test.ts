@@ -6,14 +6,14 @@ import { Router } from './router.ts';
 const router = new Router(allMethods());
 const find = (verb: string, path: string) => router.find(verb, path.split('/').filter(Boolean));
 
-test('every method is found by its own path', () => {
+test('routes every method by its own path', () => {
   for (const method of allMethods()) {
     const found = find(method.verb, method.path.replace(/\{(\w+)\}/g, 'x$1'));
     expect(found?.method.id, method.path).toBe(method.id);
   }
 });
 
-test('parameters of a path, and volumes as the rest of it', () => {
+test('extracts path parameters and takes the rest of the path as the volume', () => {
   expect(find('GET', '/nodes/pve1/qemu/100/config')).toMatchObject({
     method: { id: 'qemu.config.get' },
     params: { node: 'pve1', vmid: '100' },
@@ -25,7 +25,7 @@ test('parameters of a path, and volumes as the rest of it', () => {
   });
 });
 
-test('nothing is found for other verbs, shorter and longer paths', () => {
+test('finds no route for an unknown verb or path', () => {
   expect(find('PATCH', '/version')).toBeUndefined();
   expect(find('GET', '/version/x')).toBeUndefined();
   expect(find('GET', '/nodes/pve1/qemu/100/nothing')).toBeUndefined();

@@ -4,12 +4,12 @@ import { expect, test } from 'vitest';
 import { dataPaths } from '../host/paths.ts';
 import { GuestLog, guestLogFolder } from './guest-log.ts';
 
-test('a node of its own writes where Proxmox VE does, another one into its data folder', () => {
+test('uses /var/log/vzdump for the default data directory and a subdirectory for any other', () => {
   expect(guestLogFolder(dataPaths('/var/lib/ryokan'))).toBe('/var/log/vzdump');
   expect(guestLogFolder(dataPaths('/tmp/dev'))).toBe('/tmp/dev/log/vzdump');
 });
 
-test('each backup begins a new log under the usual name, and no disk fails it', async () => {
+test('replaces the log on each backup and ignores write errors', async () => {
   const folder = await mkdtemp('/tmp/ryokan-guest-log-');
   try {
     for (const word of ['first', 'second']) {

@@ -24,6 +24,6 @@ const rows: readonly (readonly [job: string, expected: readonly number[], why: s
   ['vzdump: one\n\tvmid 100\nvzdump: two\n\tpool web\n', [100, 102, 103], 'jobs add up'],
 ];
 
-it.each(rows)('%j includes %j: %s', (text, expected) => {
+it.each(rows)('job config %j selects %j: %s', (text, expected) => {
   expect([...guestsInJobs(parseSections(text), guests)].sort()).toEqual(expected);
 });

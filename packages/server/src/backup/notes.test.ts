@@ -3,12 +3,12 @@ import { demandNotesTemplate, notesFrom } from './notes.ts';
 
 const values = { cluster: 'home', guestname: 'web {{node}}', node: 'pve1', vmid: '100' };
 
-it('fills in what it knows, once', () => {
+it('expands variables and escapes without expanding the substituted values again', () => {
   const template = '{{guestname}}, {{vmid}}\\n{{node}} of {{cluster}} C:\\\\new';
   demandNotesTemplate(template);
   expect(notesFrom(template, values)).toBe('web {{node}}, 100\npve1 of home C:\\new');
 });
 
-it.each(['{{user}}', 'a\\tb', 'two\nlines', '{{}}'])('refuses %j', (template) => {
+it.each(['{{user}}', 'a\\tb', 'two\nlines', '{{}}'])('rejects the invalid template %j', (template) => {
   expect(() => demandNotesTemplate(template)).toThrow('Parameter verification failed');
 });

@@ -54,8 +54,8 @@ const arrive = (type: GuestType, vmid: number) =>
 describe.each([
   ['qemu', 100, 'VM'],
   ['lxc', 101, 'CT'],
-] as const)('%s', (type, vmid, label) => {
-  test('is not migrated while it is backed up, and is free afterwards', async () => {
+] as const)('%s guest', (type, vmid, label) => {
+  test('cannot be migrated during a backup and is unlocked afterward', async () => {
     await whileLocked(services, { type, vmid }, 0, task, async () => {
       const migration = async () => lockForMigration(services, type, vmid, 'test');
       await expect(migration()).rejects.toThrow(`${label} is locked (backup)`);
@@ -63,7 +63,7 @@ describe.each([
     expect(readGuest(services.store, type, 'pve1', vmid).file.properties.lock).toBeUndefined();
   });
 
-  test('is not backed up while it is migrated', async () => {
+  test('cannot be backed up during a migration', async () => {
     await lockForMigration(services, type, vmid, 'test');
     const backup = whileLocked(services, { type, vmid }, 0, task, () =>
       Promise.reject(new Error('not reached')),
@@ -73,7 +73,7 @@ describe.each([
   });
 });
 
-test('a backup waits as long as it may for another task of its guest', async () => {
+test('waits for another task on the guest until the lock timeout expires', async () => {
   const guest = { type: 'qemu', vmid: 100 } as const;
   let end = () => {};
   const other = guestLock(services, 'qemu', 100, task, () => new Promise<void>((resolve) => (end = resolve)));
@@ -88,7 +88,7 @@ test('a backup waits as long as it may for another task of its guest', async () 
   expect(lines.at(-1)).toBe('waiting for another task of the guest to end (test)');
 });
 
-test('a guest that is being migrated comes last, and its backup waits for the end', async () => {
+test('queues a migrating guest last and waits for its migration to finish', async () => {
   await lockForMigration(services, 'qemu', 100, 'test');
   const guests = [
     { type: 'qemu', vmid: 100 },
@@ -104,7 +104,7 @@ test('a guest that is being migrated comes last, and its backup waits for the en
   expect((await turns.next()).done).toBe(true);
 });
 
-test('a migration that is cancelled leaves the guest to this node, and an endless one is not waited for', async () => {
+test('stops waiting for a migration when it times out or is canceled', async () => {
   const turnOf = (patience: number) =>
     inTurns(services, [{ type: 'qemu', vmid: 100 }], patience, task).next();
   await lockForMigration(services, 'qemu', 100, 'test');

@@ -30,7 +30,7 @@ async function sent(): Promise<{ readonly target: unknown; readonly event: Notif
 
 const good = { vmid: 100, name: 'web', duration: 61.4, size: 3 * 1024 ** 3, volid: 'store:backup/a' };
 
-test('a run is summed up guest by guest, with what went wrong', async () => {
+test('summarizes a run with the result or error of each guest', async () => {
   const results = [
     { ...good, test: 'ok' },
     { vmid: 101, duration: 2, problem: 'the storage is full' },
@@ -49,7 +49,7 @@ test('a run is summed up guest by guest, with what went wrong', async () => {
   ]);
 });
 
-test('addresses of a job hear of failures alone when they want that', async () => {
+test("emails a job's recipients only on failure when mailnotification is set to failure", async () => {
   const options = { mailto: 'a@example.com, b@example.com', mailnotification: 'failure' } as const;
   await reportRun(services, options, [good]);
   expect(await sent()).toEqual([]);
@@ -59,7 +59,7 @@ test('addresses of a job hear of failures alone when they want that', async () =
   expect(message?.event.text).toContain('The run ended early: somebody stopped it');
 });
 
-test('a run that did not take place is reported with its time', async () => {
+test('reports a missed run with its scheduled time', async () => {
   const job = { type: 'vzdump', id: 'nightly', lines: [['comment', 'Every night']] as const };
   await reportMissed(services, job, new Date(2026, 0, 31, 22).getTime());
   const [message] = await sent();

@@ -4,7 +4,7 @@ import { withClusterLock } from './cluster-lock.ts';
 
 const path = 'priv/lock/storage-san';
 
-it('lets one node after the other work, and leaves nothing', async () => {
+it('serializes work across nodes and deletes the lock afterward', async () => {
   const store = new MemoryStore();
   const steps: string[] = [];
   const work = (node: string) =>
@@ -26,7 +26,7 @@ it('lets one node after the other work, and leaves nothing', async () => {
   expect(store.get(path)).toBeUndefined();
 });
 
-it('takes over from a node that does not renew it, and not from one that does', async () => {
+it('takes over an expired lock but not one that is being renewed', async () => {
   const store = new MemoryStore();
   const holder = { node: 'dead', pid: 1, started: 1, id: 'x', renewed: 0 };
   await store.commit([], [{ path, text: JSON.stringify(holder) }]);
@@ -48,7 +48,7 @@ it('takes over from a node that does not renew it, and not from one that does', 
   await long;
 });
 
-it('takes over at once from a process of the same node that has ended', async () => {
+it('immediately takes over a lock held by a dead process on the same node', async () => {
   const store = new MemoryStore();
   const holder = { node: 'a', pid: 2 ** 22 + 1, started: 1, id: 'x', renewed: 0 };
   await store.commit([], [{ path, text: JSON.stringify(holder) }]);
@@ -57,7 +57,7 @@ it('takes over at once from a process of the same node that has ended', async ()
   expect(Date.now() - begin).toBeLessThan(1000);
 });
 
-it('says who holds it when the time is up', async () => {
+it('names the holder in the timeout error', async () => {
   const store = new MemoryStore();
   const holder = { node: 'busy', pid: 1, started: 1, id: 'x', renewed: 0 };
   await store.commit([], [{ path, text: JSON.stringify(holder) }]);

@@ -9,7 +9,7 @@ const cluster = (...nodes: Member[]): Members => ({
   nodes: Object.fromEntries(nodes.map((one, index) => [`pve${index}`, one])),
 });
 
-test('a feature counts once the last node has it; the first release enters none', () => {
+test('a feature is available only when every node lists it', () => {
   const upgraded = { ...node, features: ownFeatures };
   expect(hasFeature(upgraded, 'news')).toBe(true);
   expect(everyNodeHas(cluster(upgraded, node), 'news')).toBe(false);

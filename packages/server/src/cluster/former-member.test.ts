@@ -40,21 +40,21 @@ afterAll(() => {
   rmSync(paths.root, { recursive: true, force: true });
 });
 
-it('a node that was off learns from the others that it was removed', async () => {
+it('a node that was offline learns from its peers that it was removed', async () => {
   expect(await wasRemoved(parts, { pve1: member })).toBe(true);
 });
 
-it('a stranger at the address of a member is not believed', async () => {
+it('ignores a response from a server with the wrong fingerprint', async () => {
   expect(await wasRemoved(parts, { pve1: { ...member, fingerprint: 'AA:BB' } })).toBe(false);
 });
 
-it('the second link answers when the first does not', async () => {
+it('falls back to the second link when the first is unreachable', async () => {
   const { address, ...rest } = member;
   const links = { ...rest, address: '127.0.2.99', address1: address };
   expect(await wasRemoved(parts, { pve1: links })).toBe(true);
 });
 
-it('after a new join the node has another authority, and is no former member', async () => {
+it('a node that rejoined with a new CA is not reported as removed', async () => {
   await makeIdentity(paths, 'pve3', ['127.0.0.1']);
   expect(await wasRemoved(parts, { pve1: member })).toBe(false);
 });

@@ -61,7 +61,7 @@ beforeEach(() => {
   secondFactor = undefined;
 });
 
-it('the password of root@pam makes a join token, which is all that the cluster sees from then on', async () => {
+it('exchanges the root@pam password for a join token and sends only the token afterward', async () => {
   const client = await JoinClient.open({ ...target, password: 'right' });
   await client.preview(['10.0.0.2'], 8006);
   expect(calls.map(([path]) => path)).toEqual([
@@ -75,7 +75,7 @@ it('the password of root@pam makes a join token, which is all that the cluster s
 it.each([
   ['a one-time code', '123456', 'totp:123456'],
   ['a recovery key', 'aaaa-bbbb-cccc-dddd', 'recovery:aaaa-bbbb-cccc-dddd'],
-])('%s is the second factor', async (_name, otp, sent) => {
+])('accepts %s as the second factor', async (_name, otp, sent) => {
   secondFactor = sent;
   expect((await JoinClient.open({ ...target, password: 'right', otp })).token).toBe('made');
   await expect(JoinClient.open({ ...target, password: 'right', otp: '000000' })).rejects.toThrow(
@@ -83,14 +83,14 @@ it.each([
   );
 });
 
-it('without the second factor it says how to go on', async () => {
+it('explains how to proceed when the second factor is missing', async () => {
   secondFactor = 'totp:123456';
   await expect(JoinClient.open({ ...target, password: 'right' })).rejects.toThrow(
     /--otp.*'pvecm token' there/,
   );
 });
 
-it('a wrong password or another certificate ends it before anything else is asked', async () => {
+it('sends no further request after a wrong password or a fingerprint mismatch', async () => {
   await expect(JoinClient.open({ ...target, password: 'wrong' })).rejects.toThrow('authentication failure');
   expect(calls).toHaveLength(1);
   const stranger = { ...target, fingerprint: 'AB:CD', password: 'right' };
@@ -99,7 +99,7 @@ it('a wrong password or another certificate ends it before anything else is aske
   expect(calls).toHaveLength(1);
 });
 
-it('a cluster of the first release with clusters is to be upgraded first', async () => {
+it('asks for an upgrade when the cluster runs the first release with cluster support', async () => {
   const client = await JoinClient.open({ ...target, token: 'made' });
   isOld = true;
   await expect(client.preview(['10.0.0.2'], 8006)).rejects.toThrow('Upgrade its nodes first');

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { hostOf, isNextVoter, type Member, type Members, votersOf } from './members-document.ts';
 
-describe('the host of a node', () => {
+describe('hostOf', () => {
   it.each([
     ['192.0.2.1', 8006, '192.0.2.1'],
     ['192.0.2.1', 8007, '192.0.2.1:8007'],
     ['2001:db8::1', 8006, '2001:db8::1'],
     ['2001:db8::1', 8007, '[2001:db8::1]:8007'],
-  ])('%s, port %i', (address, port, host) => {
+  ])('formats address %s with port %i', (address, port, host) => {
     expect(hostOf({ address, port })).toBe(host);
   });
 });
 
-describe('votes', () => {
+describe('etcd voters', () => {
   const member = (id: number): Member => ({
     id,
     address: `192.0.2.${id}`,
@@ -34,17 +34,17 @@ describe('votes', () => {
     [3, ['pve1', 'pve2', 'pve3']],
     [4, ['pve1', 'pve2', 'pve3']],
     [7, ['pve1', 'pve2', 'pve3', 'pve4', 'pve5']],
-  ])('%i nodes', (count, voters) => {
+  ])('selects an odd number of voters from %i nodes', (count, voters) => {
     expect(votersOf(cluster(count))).toEqual(voters);
   });
 
-  it('a witness makes an even number odd', () => {
+  it('adds the witness only when the number of nodes is even', () => {
     expect(votersOf(cluster(2, { witness }))).toEqual(['pve1', 'pve2', 'nas']);
     expect(votersOf(cluster(3, { witness }))).toEqual(['pve1', 'pve2', 'pve3']);
     expect(votersOf(cluster(4, { witness }))).toEqual(['pve1', 'pve2', 'pve3', 'pve4', 'nas']);
   });
 
-  it('come in the order in which the nodes joined', () => {
+  it('promotes nodes in the order in which they joined', () => {
     const etcd = (...names: string[]) => names.map((name) => ({ name }));
     expect(isNextVoter('pve3', cluster(3), etcd('pve1'))).toBe(false);
     expect(isNextVoter('pve2', cluster(3), etcd('pve1'))).toBe(true);
@@ -52,7 +52,7 @@ describe('votes', () => {
     expect(isNextVoter('nas', cluster(2, { witness }), etcd('pve1'))).toBe(false);
   });
 
-  it('a node that leaves gives its vote to another', () => {
+  it('moves the vote of a leaving node to another node', () => {
     const { nodes, ...rest } = cluster(2);
     const leaving = { ...nodes, pve1: { ...member(1), leaving: 'left' as const } };
     expect(votersOf({ ...rest, nodes: leaving })).toEqual(['pve2']);

@@ -51,7 +51,7 @@ const write = (node: number, handle: Buffer, text: string): Promise<Buffer> => {
 };
 const writeAndEmpty = 0o1001;
 
-test('a written file is stored when it is closed, or refused with the reason', async () => {
+test('stores a written file on close, or rejects it and records the reason', async () => {
   const node = await nodeOf('datacenter.cfg');
   for (const [text, error] of [
     ['nonsense\n', `errno ${errno.EINVAL}`],
@@ -71,7 +71,7 @@ test('a written file is stored when it is closed, or refused with the reason', a
   expect(tree.entry('.refused')).toMatchObject({ text: expect.stringContaining("not 'option: value'") });
 });
 
-test('a change of somebody else in the meantime is not overwritten', async () => {
+test('does not overwrite a concurrent change', async () => {
   const node = await nodeOf('datacenter.cfg');
   const handle = await open(node, writeAndEmpty);
   await store.commit([], [{ path: 'datacenter.cfg', text: 'keyboard: fr\n' }]);
@@ -80,7 +80,7 @@ test('a change of somebody else in the meantime is not overwritten', async () =>
   expect(store.get('datacenter.cfg')?.text).toBe('keyboard: fr\n');
 });
 
-test('moving the file of a guest gives it to the other node in one transaction', async () => {
+test("moving a guest's config transfers the guest to the other node in one transaction", async () => {
   const seen: number[] = [];
   store.watch('', (changes) => seen.push(changes.length));
   await tree.rename(guest, 'nodes/two/qemu-server/100.conf');
@@ -89,7 +89,7 @@ test('moving the file of a guest gives it to the other node in one transaction',
   expect(store.get('vmlist/100')?.text).toBe('qemu two\n');
 });
 
-test('a new guest takes a free VMID only, and a removed one gives it back', async () => {
+test('requires a free VMID for a new guest and releases it when the guest is removed', async () => {
   const copy = 'nodes/two/lxc/100.conf';
   await expect(tree.write(copy, 'memory: 64\n', 0)).rejects.toThrow("VMID 100 is in use on node 'one'");
   const other = 'nodes/two/qemu-server/200.conf';
@@ -103,7 +103,7 @@ test('a new guest takes a free VMID only, and a removed one gives it back', asyn
   expect(store.get('vmlist/100')).toBeUndefined();
 });
 
-test('storages that nobody has defined yet can be seen and added to', async () => {
+test('shows the default storage.cfg and lets the user extend it', async () => {
   expect(tree.list('')).toContain('storage.cfg');
   await tree.rename('storage.cfg', 'storage.cfg~');
   const text = `${store.get('storage.cfg~')?.text}\ndir: more\n\tpath /srv\n`;
@@ -111,7 +111,7 @@ test('storages that nobody has defined yet can be seen and added to', async () =
   expect(tree.entry('storage.cfg')).toMatchObject({ text: expect.stringContaining('dir: local') });
 });
 
-test('without a quorum everything can be read and nothing changed', async () => {
+test('allows reads but rejects changes without quorum', async () => {
   isLost = true;
   const node = await nodeOf('datacenter.cfg');
   const read = Buffer.concat([await open(node, 0), numbers([0, 8], [4096, 4], [0, 4])]);
@@ -122,7 +122,7 @@ test('without a quorum everything can be read and nothing changed', async () => 
   );
 });
 
-test('a folder is listed with the links to this node', () => {
+test("lists the root directory with symlinks to this node's directories", () => {
   expect(tree.list('')).toEqual(
     expect.arrayContaining(['.vmlist', 'datacenter.cfg', 'local', 'nodes', 'priv', 'qemu-server']),
   );

@@ -45,15 +45,15 @@ async function stored(): Promise<string | undefined> {
 /** Simulates a node that has run before by writing the task index, which is created after the store. */
 const hasRun = () => writeFileSync(paths.nodeDb, 'x');
 
-describe('a configuration store that is lost', () => {
-  test('an empty folder, and one whose first start was killed, make a new node', () => {
+describe('missing or corrupt config store', () => {
+  test('treats an empty directory or an interrupted first start as a new node', () => {
     demandConfigDb(paths);
     writeFileSync(paths.configDb, '');
     demandConfigDb(paths);
   });
 
   test.each(['missing', 'empty'])(
-    '%s: the start is refused, with the newest backup and the command',
+    'refuses to start with a %s config.db and names the newest backup and restore command',
     async (how) => {
       await write('1');
       hasRun();
@@ -72,12 +72,12 @@ describe('a configuration store that is lost', () => {
     },
   );
 
-  test('guests without a store are enough for a refusal, also without a backup', () => {
+  test('refuses to start if guest disks exist without a store, even with no backup', () => {
     mkdirSync(join(paths.storage, 'images', '100'), { recursive: true });
     expect(() => demandConfigDb(paths)).toThrow(/disk images of guests.*There is no backup/);
   });
 
-  test('copied without its write-ahead log: it has no tables yet, and the start is refused', async () => {
+  test('refuses to start with a database that was copied without its write-ahead log', async () => {
     const store = openSqliteStore(paths.configDb);
     await store.commit([], [{ path: 'a', text: '1' }]);
     const copy = dataPaths(join(paths.root, 'copy'));
@@ -93,7 +93,7 @@ describe('a configuration store that is lost', () => {
   test.each([
     ['at its start', 0],
     ['inside', 8192],
-  ])('damaged %s: the same advice', async (_where, offset) => {
+  ])('suggests restore-config when the file is corrupt %s', async (_where, offset) => {
     await write('x'.repeat(50_000));
     await backUp(paths, 'daily');
     const file = openSync(paths.configDb, 'r+');
@@ -102,7 +102,7 @@ describe('a configuration store that is lost', () => {
     await expect(prepareConfigDb(paths, '1', log)).rejects.toThrow(/config.db is damaged.*restore-config/);
   });
 
-  test('cut off in the middle: the same advice', async () => {
+  test('suggests restore-config when the file is truncated', async () => {
     await write('x'.repeat(50_000));
     await backUp(paths, 'daily');
     truncateSync(paths.configDb, 12_288);
@@ -110,7 +110,7 @@ describe('a configuration store that is lost', () => {
   });
 });
 
-test('another version finds a backup of what it began with, the same one makes none', async () => {
+test('backs up the store on the first start of a different version only', async () => {
   await prepareConfigDb(paths, '1', log);
   expect(configBackups(paths.configBackups)).toEqual([]);
   await write('old');
@@ -126,7 +126,7 @@ test('another version finds a backup of what it began with, the same one makes n
   expect(existsSync(aside ?? '')).toBe(true);
 });
 
-test('backups while others write are whole, and their number is bounded', async () => {
+test('takes a consistent backup during concurrent writes and prunes old backups', async () => {
   const store = openSqliteStore(paths.configDb);
   mkdirSync(paths.configBackups);
   for (let day = 1; day <= 20; day++)
@@ -151,7 +151,7 @@ test('backups while others write are whole, and their number is bounded', async 
   expect(configBackups(paths.configBackups)[0]?.path).toBe(path);
 });
 
-test('a day with a backup needs no second one', async () => {
+test('takes only one daily backup per day', async () => {
   await write('1');
   for (let i = 0; i < 2; i++) {
     const stop = backUpDaily(paths, log);

@@ -24,13 +24,13 @@ function bytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
-test('texts compare as their UTF-8 bytes do', () => {
+test('compareBytes orders strings by their UTF-8 bytes', () => {
   for (const a of texts) {
     for (const b of texts) expect(Math.sign(compareBytes(a, b)), JSON.stringify([a, b])).toBe(bytes(a, b));
   }
 });
 
-test('the texts from a prefix up to afterPrefix are just those that start with it', () => {
+test('the range from a prefix to afterPrefix contains exactly the strings with that prefix', () => {
   for (const prefix of texts) {
     const end = afterPrefix(prefix);
     for (const text of texts) {

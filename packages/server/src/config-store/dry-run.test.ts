@@ -5,12 +5,12 @@ import { MemoryStore } from './memory-store.ts';
 import { update } from './store.ts';
 import { storeConformance } from './store-conformance.ts';
 
-storeConformance('outside of rehearsals', async () => {
+storeConformance('dry-run wrapper outside a dry run', async () => {
   const store = new MemoryStore();
   return { store: rehearsable(store), second: async () => new MemoryStore(store), dispose: async () => {} };
 });
 
-test('a rehearsal sees what it wrote; nobody else does', async () => {
+test('writes in a dry run are visible only inside that dry run', async () => {
   const store = rehearsable(new MemoryStore());
   await store.commit([], [{ path: 'a/1', text: 'one' }]);
   await store.commit([], [{ path: 'a/2', text: 'two' }]);
@@ -43,7 +43,7 @@ test('a rehearsal sees what it wrote; nobody else does', async () => {
   demandReal('the volume');
 });
 
-test('a rehearsal and a change of the same document at once, which wait for each other', async () => {
+test('concurrent dry runs do not affect real updates of the same document', async () => {
   const store = rehearsable(new MemoryStore());
   await store.commit([], [{ path: 'n', text: '0' }]);
   const add = (amount: number) => update(store, 'n', (text) => String(Number(text) + amount));
@@ -57,7 +57,7 @@ test('a rehearsal and a change of the same document at once, which wait for each
   expect([first.changes.length, second.changes.length]).toEqual([1, 1]);
 });
 
-test('a rehearsal rejects with what its work throws, and leaves nothing', async () => {
+test('a dry run rejects with the error from its work and leaves no changes', async () => {
   const store = rehearsable(new MemoryStore());
   const failing = rehearse(store, async () => {
     await store.commit([], [{ path: 'a', text: 'x' }]);

@@ -27,7 +27,7 @@ export function watchConformance(ground: Ground): void {
 }
 
 function ownCommits({ store }: Ground): void {
-  test('has been called when the commit resolves, with the changed document', async () => {
+  test('delivers the changed document before the commit resolves', async () => {
     const { calls } = record(store(), '');
     const revision = await put(store(), 'a', '1');
     expect(calls).toEqual([[{ path: 'a', doc: { path: 'a', text: '1', revision }, revision }]]);
@@ -36,7 +36,7 @@ function ownCommits({ store }: Ground): void {
     expect(calls.length).toBe(2);
   });
 
-  test('reads inside the callback show the change', async () => {
+  test('makes the change readable inside the callback', async () => {
     const seen: (string | undefined)[] = [];
     store().watch('', (changes) => seen.push(...changes.map((change) => store().get(change.path)?.text)));
     await put(store(), 'a', '1');
@@ -44,14 +44,14 @@ function ownCommits({ store }: Ground): void {
     expect(seen).toEqual(['1', '2']);
   });
 
-  test('tells nothing that was there before', async () => {
+  test('does not report changes made before the watch started', async () => {
     await put(store(), 'a', '1');
     const { texts } = record(store(), '');
     await put(store(), 'b', '2');
     expect(texts()).toEqual(['b=2']);
   });
 
-  test('gets the documents of one transaction in one call, those under its prefix', async () => {
+  test('delivers a transaction in one call, filtered by prefix', async () => {
     await put(store(), 'nodes/gone', 'x');
     const all = record(store(), '');
     const nodes = record(store(), 'nodes/');
@@ -74,7 +74,7 @@ function ownCommits({ store }: Ground): void {
     expect(none.calls).toEqual([]);
   });
 
-  test('is not called for conflicts and for transactions that change nothing', async () => {
+  test('does not fire for conflicts or no-op transactions', async () => {
     const { calls } = record(store(), '');
     await put(store(), 'a', null);
     await store().commit([{ path: 'a', revision: 0 }], []);
@@ -84,7 +84,7 @@ function ownCommits({ store }: Ground): void {
     expect(calls).toEqual([]);
   });
 
-  test('takes no character of the prefix for a wildcard', async () => {
+  test('does not treat prefix characters as wildcards', async () => {
     const { texts } = record(store(), 'a_%');
     await put(store(), 'abc', '1');
     await put(store(), 'a_%c', '2');
@@ -93,7 +93,7 @@ function ownCommits({ store }: Ground): void {
 }
 
 function otherHandles({ store, second }: Ground): void {
-  test('sees what another handle commits', async () => {
+  test('reports commits made through another handle', async () => {
     const other = await second();
     const { texts } = record(store(), 'nodes/');
     await put(other, 'nodes/a', '1');
@@ -103,7 +103,7 @@ function otherHandles({ store, second }: Ground): void {
     expect(store().get('storage.cfg')?.text).toBe('1');
   });
 
-  test('sees each change once, in order of revision, whoever makes it', async () => {
+  test('delivers each change once and in revision order across handles', async () => {
     const other = await second();
     const here = record(store(), '');
     const there = record(other, '');
@@ -127,7 +127,7 @@ function otherHandles({ store, second }: Ground): void {
     }
   });
 
-  test('keeps seeing other handles after a pause', async () => {
+  test('keeps reporting changes from other handles after being idle', async () => {
     const other = await second();
     const { texts } = record(store(), '');
     for (const text of ['1', '2', '3']) {
@@ -138,7 +138,7 @@ function otherHandles({ store, second }: Ground): void {
     expect(texts()).toEqual(['a=1', 'a=2', 'a=3']);
   });
 
-  test('begins where it was made, though another one has not caught up yet', async () => {
+  test('gives a new watch no earlier changes while an older watch is catching up', async () => {
     const other = await second();
     const first = record(store(), '');
     await put(other, 'a', '1');
@@ -152,7 +152,7 @@ function otherHandles({ store, second }: Ground): void {
 }
 
 function callbacks({ store, second }: Ground): void {
-  test('ends, and may be ended again', async () => {
+  test('stops when canceled and can be canceled twice', async () => {
     const { calls, end } = record(store(), '');
     const stays = record(store(), '');
     await put(store(), 'a', '1');
@@ -163,7 +163,7 @@ function callbacks({ store, second }: Ground): void {
     expect(stays.calls.length).toBe(2);
   });
 
-  test('works again after the last watch has ended', async () => {
+  test('starts a new watch after the last one was canceled', async () => {
     const other = await second();
     record(store(), '').end();
     await put(other, 'a', '1');
@@ -173,7 +173,7 @@ function callbacks({ store, second }: Ground): void {
     await arrived(() => expect(texts()).toEqual(['a=2']));
   });
 
-  test('can be ended by a callback that runs before', async () => {
+  test('does not call a watch that an earlier callback canceled', async () => {
     let end = (): void => {};
     store().watch('', () => end());
     const ended = record(store(), '');
@@ -182,7 +182,7 @@ function callbacks({ store, second }: Ground): void {
     expect(ended.calls).toEqual([]);
   });
 
-  test('a callback may commit and watch; everybody sees the same order', async () => {
+  test('keeps the same order for all watchers when a callback commits and watches', async () => {
     const commits: Promise<number>[] = [];
     const inner: (() => string[])[] = [];
     const before = record(store(), '');
@@ -200,7 +200,7 @@ function callbacks({ store, second }: Ground): void {
     expect(inner.map((texts) => texts())).toEqual([before.texts().slice(1)]);
   });
 
-  test('is silent after close', async () => {
+  test('delivers nothing after the store is closed', async () => {
     const other = await second();
     const { calls } = record(store(), '');
     await store().close();

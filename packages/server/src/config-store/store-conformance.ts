@@ -61,22 +61,22 @@ export function put(store: ConfigStore, path: string, text: string | null): Prom
 }
 
 function documentChecks({ store, second }: Ground): void {
-  test('a document that was never written is not there', () => {
+  test('returns nothing for a document that was never written', () => {
     expect(store().get('storage.cfg')).toBeUndefined();
     expect(store().list('')).toEqual([]);
   });
 
-  test('once committed a document is read with its revision', async () => {
+  test('returns a committed document with its revision', async () => {
     const revision = await put(store(), 'storage.cfg', 'dir: local\n');
     expect(store().get('storage.cfg')).toEqual({ path: 'storage.cfg', text: 'dir: local\n', revision });
   });
 
-  test('a document may be empty', async () => {
+  test('stores an empty document', async () => {
     const revision = await put(store(), 'user.cfg', '');
     expect(store().get('user.cfg')).toEqual({ path: 'user.cfg', text: '', revision });
   });
 
-  test('a removed document is gone, and removing it again changes nothing', async () => {
+  test('deletes a document and treats a second deletion as a no-op', async () => {
     await put(store(), 'a', '1');
     const removal = await put(store(), 'a', null);
     expect(store().get('a')).toBeUndefined();
@@ -85,7 +85,7 @@ function documentChecks({ store, second }: Ground): void {
     expect((await store().history('a')).length).toBe(2);
   });
 
-  test('paths and texts may have any script', async () => {
+  test('supports arbitrary Unicode in paths and text', async () => {
     const path = 'nodes/サーバー１/😀.conf';
     const text = 'description: 日本語の説明、\u{1f600} e\u0301 "\\\r\n\t\u007f\uffff\n';
     const revision = await put(store(), path, text);
@@ -95,7 +95,7 @@ function documentChecks({ store, second }: Ground): void {
     expect((await store().history(path))[0]?.text).toBe(text);
   });
 
-  test('a document of 512 KiB is kept whole', async () => {
+  test('stores a 512 KiB document intact', async () => {
     const text = 'args: 0123456789 あいう\n'.repeat(20_000).slice(0, 512 * 1024 - 200_000);
     const bytes = Buffer.byteLength(text);
     const large = text + 'x'.repeat(512 * 1024 - bytes);
@@ -106,12 +106,12 @@ function documentChecks({ store, second }: Ground): void {
     expect((await second()).get('large')?.text.length).toBe(large.length);
   });
 
-  test.each(['', 'a\0b', '\ud800'])('path %j is refused', async (path) => {
+  test.each(['', 'a\0b', '\ud800'])('rejects the path %j', async (path) => {
     await expect(put(store(), path, 'x')).rejects.toThrow('path');
     await expect(store().commit([{ path, revision: 0 }], [])).rejects.toThrow('path');
   });
 
-  test('a text that cannot be stored exactly is refused', async () => {
+  test('rejects text containing NUL or a lone surrogate', async () => {
     await expect(put(store(), 'a', 'x\0y')).rejects.toThrow("'a'");
     await expect(put(store(), 'a', '\udc00')).rejects.toThrow("'a'");
     expect(store().list('')).toEqual([]);
@@ -130,7 +130,7 @@ function listChecks({ store }: Ground): void {
         .map((doc) => doc.path);
   };
 
-  test('is ordered by the bytes of the path', async () => {
+  test('sorts by the UTF-8 bytes of the path', async () => {
     const list = await paths(
       'b',
       'a\uffff',
@@ -149,7 +149,7 @@ function listChecks({ store }: Ground): void {
     expect(bytes.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))).toEqual(bytes);
   });
 
-  test('has exactly the paths that start with the prefix', async () => {
+  test('returns exactly the paths that start with the prefix', async () => {
     const list = await paths(
       'a',
       'a/',
@@ -170,13 +170,13 @@ function listChecks({ store }: Ground): void {
     expect(list('c')).toEqual([]);
   });
 
-  test('takes no character of the prefix for a wildcard', async () => {
+  test('does not treat prefix characters as wildcards', async () => {
     const list = await paths('a%b', 'axb', 'a_b', 'a*b', 'a[x]b', 'A_B', 'a\\b', "a'b");
     for (const path of ['a%', 'a_', 'a*', 'a[', 'A_', 'a\\', "a'"])
       expect(list(path), path).toEqual([`${path}${path === 'a[' ? 'x]' : ''}${path === 'A_' ? 'B' : 'b'}`]);
   });
 
-  test('gives text and revision, and follows changes', async () => {
+  test('returns the current text and revision of each document', async () => {
     const first = await put(store(), 'nodes/a', '1');
     const other = await put(store(), 'nodes/b', '2');
     expect(store().list('nodes/')).toEqual([
@@ -195,7 +195,7 @@ function listChecks({ store }: Ground): void {
 }
 
 function transactionChecks({ store, second }: Ground): void {
-  test('revisions grow with every transaction and are shared by its documents', async () => {
+  test('assigns one increasing revision to all documents of a transaction', async () => {
     const first = await store().commit(
       [],
       [
@@ -214,13 +214,13 @@ function transactionChecks({ store, second }: Ground): void {
     }
   });
 
-  test('a revision is not used again after a removal', async () => {
+  test('does not reuse a revision after a deletion', async () => {
     await put(store(), 'a', '1');
     const removed = await put(store(), 'a', null);
     expect(await put(store(), 'a', '2')).toBeGreaterThan(removed);
   });
 
-  test('revision 0 creates a document and fails when it exists', async () => {
+  test('creates a document with condition revision 0 and fails if it exists', async () => {
     await store().commit([{ path: 'a', revision: 0 }], [{ path: 'a', text: '1' }]);
     const again = store().commit([{ path: 'a', revision: 0 }], [{ path: 'a', text: '2' }]);
     await expect(again).rejects.toThrow(ConflictError);
@@ -228,7 +228,7 @@ function transactionChecks({ store, second }: Ground): void {
     expect(store().get('a')?.text).toBe('1');
   });
 
-  test('a revision holds until the document changes', async () => {
+  test('accepts a revision condition only until the document changes', async () => {
     const revision = await put(store(), 'a', '1');
     await put(store(), 'b', '1');
     const next = await store().commit([{ path: 'a', revision }], [{ path: 'a', text: '2' }]);
@@ -240,7 +240,7 @@ function transactionChecks({ store, second }: Ground): void {
     expect(store().get('a')?.text).toBe('2');
   });
 
-  test('a removed document has revision 0 again', async () => {
+  test('treats a deleted document as having revision 0', async () => {
     const revision = await put(store(), 'a', '1');
     await put(store(), 'a', null);
     await expect(store().commit([{ path: 'a', revision }], [{ path: 'a', text: '2' }])).rejects.toThrow(
@@ -250,7 +250,7 @@ function transactionChecks({ store, second }: Ground): void {
     expect(store().get('a')?.text).toBe('3');
   });
 
-  test('a transaction may rest on documents that it does not write', async () => {
+  test('checks conditions on documents that the transaction does not write', async () => {
     const lock = await put(store(), 'lock', 'mine');
     const conditions = [
       { path: 'lock', revision: lock },
@@ -263,7 +263,7 @@ function transactionChecks({ store, second }: Ground): void {
     expect(store().get('a')?.text).toBe('1');
   });
 
-  test('writes all or nothing', async () => {
+  test('writes nothing if any condition fails', async () => {
     const a = await put(store(), 'a', '1');
     const b = await put(store(), 'b', '1');
     await put(store(), 'b', '2');
@@ -286,13 +286,13 @@ function transactionChecks({ store, second }: Ground): void {
     expect(await store().history('c')).toEqual([]);
   });
 
-  test('conditions without writes are checked and change nothing', async () => {
+  test('changes nothing when a transaction has conditions but no writes', async () => {
     const revision = await put(store(), 'a', '1');
     expect(await store().commit([{ path: 'a', revision }], [])).toBeGreaterThanOrEqual(revision);
     expect(store().get('a')).toEqual({ path: 'a', text: '1', revision });
   });
 
-  test('one document written twice in a transaction is refused', async () => {
+  test('rejects a transaction that writes the same document twice', async () => {
     const twice = store().commit(
       [],
       [
@@ -304,7 +304,7 @@ function transactionChecks({ store, second }: Ground): void {
     expect(store().get('a')).toBeUndefined();
   });
 
-  test('of many creates of one document exactly one wins', async () => {
+  test('lets exactly one of many concurrent creates succeed', async () => {
     const other = await second();
     const creates = Array.from({ length: 40 }, (_, i) =>
       (i % 2 ? other : store()).commit(
@@ -319,13 +319,13 @@ function transactionChecks({ store, second }: Ground): void {
       if (result.status === 'rejected') expect(result.reason).toBeInstanceOf(ConflictError);
   });
 
-  test('100 updates at once lose nothing', async () => {
+  test('loses none of 100 concurrent updates', async () => {
     const count = (text: string | undefined): string => `${Number(text ?? 0) + 1}`;
     await Promise.all(Array.from({ length: 100 }, () => update(store(), 'counter', count)));
     expect(store().get('counter')?.text).toBe('100');
   });
 
-  test('updates through two handles at once lose nothing', async () => {
+  test('loses no concurrent updates made through two handles', async () => {
     const other = await second();
     const count = (text: string | undefined): string => `${Number(text ?? 0) + 1}`;
     const updates = Array.from({ length: 40 }, (_, i) => update(i % 2 ? other : store(), 'counter', count));
@@ -334,7 +334,7 @@ function transactionChecks({ store, second }: Ground): void {
     expect(store().get('counter')?.text).toBe('41');
   });
 
-  test('commits without conditions to one document at once all succeed', async () => {
+  test('accepts all concurrent unconditional commits to one document', async () => {
     const commits = Array.from({ length: 20 }, (_, i) => put(store(), 'a', `${i}`));
     const revisions = await Promise.all(commits);
     expect(new Set(revisions).size).toBe(20);
@@ -344,14 +344,14 @@ function transactionChecks({ store, second }: Ground): void {
     );
   });
 
-  test('an update that changes nothing writes nothing', async () => {
+  test('skips the write when an update changes nothing', async () => {
     const revision = await put(store(), 'a', '1');
     expect(await update(store(), 'a', (text) => text ?? null)).toBe(revision);
     expect(await update(store(), 'none', () => null)).toBe(0);
     expect((await store().history('a')).length).toBe(1);
   });
 
-  test('an update can remove the document, and its error reaches the caller', async () => {
+  test('lets an update delete the document and propagates errors from its callback', async () => {
     await put(store(), 'a', '1');
     await update(store(), 'a', () => null);
     expect(store().get('a')).toBeUndefined();
@@ -365,11 +365,11 @@ function transactionChecks({ store, second }: Ground): void {
 }
 
 function historyChecks({ store, second }: Ground): void {
-  test('of a document that never was is empty', async () => {
+  test('is empty for a document that never existed', async () => {
     expect(await store().history('a')).toEqual([]);
   });
 
-  test('has every state, newest first, with author and time', async () => {
+  test('lists every version newest first, with author and time', async () => {
     const before = Date.now();
     const revisions = [
       await store().commit([], [{ path: 'a', text: '1' }], { author: 'root@pam' }),
@@ -388,7 +388,7 @@ function historyChecks({ store, second }: Ground): void {
     }
   });
 
-  test('is of the exact path only', async () => {
+  test('matches only the exact path', async () => {
     await put(store(), 'a', '1');
     await put(store(), 'a/b', '2');
     await put(store(), 'ab', '3');
@@ -396,7 +396,7 @@ function historyChecks({ store, second }: Ground): void {
     expect(await store().history('')).toEqual([]);
   });
 
-  test('keeps the last 100 changes, across removals, and gives 20 unless told', async () => {
+  test('keeps the last 100 changes across deletions and returns 20 by default', async () => {
     for (let i = 1; i <= 130; i++) await put(store(), 'a', i === 70 ? null : `${i}`);
     expect((await store().history('a')).map((entry) => entry.text)).toEqual(
       Array.from({ length: 20 }, (_, i) => `${130 - i}`),
@@ -411,7 +411,7 @@ function historyChecks({ store, second }: Ground): void {
 }
 
 function closeChecks({ store, second }: Ground): void {
-  test('may be called again, and nothing works after it', async () => {
+  test('is idempotent and makes all later operations fail', async () => {
     await put(store(), 'a', '1');
     await store().close();
     await store().close();
@@ -422,14 +422,14 @@ function closeChecks({ store, second }: Ground): void {
     await expect(store().history('a')).rejects.toMatchObject({ code: 'unavailable' });
   });
 
-  test('leaves other handles as they are', async () => {
+  test('does not affect other handles', async () => {
     const other = await second();
     await store().close();
     await put(other, 'a', '1');
     expect(other.get('a')?.text).toBe('1');
   });
 
-  test('documents and history are there when opened again', async () => {
+  test('preserves documents and history for the next handle', async () => {
     const revision = await put(store(), 'a', '1');
     await store().close();
     const other = await second();

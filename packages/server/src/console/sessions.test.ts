@@ -40,7 +40,7 @@ async function opened(target: ConsoleTarget): Promise<{ client: Socket; ended: P
 }
 
 test.each([true, false])(
-  'a console whose client leaves while it is being opened ends (terminal: %s)',
+  'closes the console if the client disconnects while it is opening (terminal: %s)',
   async (terminal) => {
     const far = new PassThrough();
     let begin = () => {};
@@ -65,7 +65,7 @@ test.each([true, false])(
   },
 );
 
-test('a console whose far end is gone as soon as it is there ends', async () => {
+test('closes the console if the backend stream is already closed when it opens', async () => {
   const { client, ended } = await opened({
     terminal: false,
     open: async () => {

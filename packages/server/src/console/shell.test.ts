@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { openTerminal } from './shell.ts';
 
-test('a terminal whose program has ended takes sizes and input without an exception', async () => {
+test('ignores resizes and input after the program has exited', async () => {
   const terminal = await openTerminal('/bin/true', []);
   terminal.resume();
   // Keep trying both before and after the exit is detected, because the file descriptor is closed in between.
@@ -17,7 +17,7 @@ test('a terminal whose program has ended takes sizes and input without an except
   terminal.resize(80, 25);
 });
 
-test('a terminal passes on input, output and its size', async () => {
+test('forwards input, output and the terminal size', async () => {
   const terminal = await openTerminal('/bin/sh', ['-c', 'read line; stty size; echo "got $line"']);
   let output = '';
   terminal.on('data', (chunk: Buffer) => {

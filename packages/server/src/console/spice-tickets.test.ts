@@ -12,14 +12,14 @@ beforeEach(() => {
 });
 
 describe('SPICE tickets', () => {
-  it('have the form of a host name that viewers take, and lead to guest and caller, in large letters too', () => {
+  it('are valid host names and resolve to the guest and caller, ignoring case', () => {
     const ticket = tickets.make(ann, 100, 'Node1');
     expect(ticket).toMatch(/^pvespiceproxy:[0-9a-f]{8}:100:node1:61000::[0-9a-f]{40}$/);
     expect(tickets.find(ticket)).toMatchObject({ vmid: 100, caller: ann });
     expect(tickets.find(ticket.toUpperCase())).toMatchObject({ vmid: 100 });
   });
 
-  it('of the same second and guest belong to whoever asked for each', () => {
+  it('stay distinct per caller when issued for the same guest in the same second', () => {
     const [first, second] = [tickets.make(ann, 100, 'node1'), tickets.make(ben, 100, 'node1')];
     expect([tickets.find(first)?.caller.user, tickets.find(second)?.caller.user]).toEqual([
       'ann@pve',
@@ -27,7 +27,7 @@ describe('SPICE tickets', () => {
     ]);
   });
 
-  it('serve all connections of a viewer for 30 seconds', () => {
+  it('can be reused for 30 seconds', () => {
     const ticket = tickets.make(ann, 100, 'node1');
     now += 29_000;
     for (let connection = 0; connection < 3; connection++) expect(tickets.find(ticket)?.vmid).toBe(100);
@@ -35,7 +35,7 @@ describe('SPICE tickets', () => {
     expect(tickets.find(ticket)).toBeUndefined();
   });
 
-  it('lead nowhere in every changed form', () => {
+  it('are rejected after any modification', () => {
     const ticket = tickets.make(ann, 100, 'node1');
     const last = ticket.at(-1) === '0' ? '1' : '0';
     const forged = [

@@ -12,21 +12,24 @@ function feed(...chunks: string[]): { data: string; sizes: number[][]; ok: boole
   return result;
 }
 
-test('input, sizes and pings, in one piece and byte by byte', () => {
+test('parses input, resize and ping messages in one chunk or byte by byte', () => {
   const text = '0:3:ls\n1:120:40:20:4:exit';
   const wanted = { data: 'ls\nexit', sizes: [[120, 40]], ok: true };
   expect(feed(text)).toEqual(wanted);
   expect(feed(...text)).toEqual(wanted);
 });
 
-test('lengths count bytes, not characters', () => {
+test('counts lengths in bytes, not characters', () => {
   expect(feed('0:6:日本')).toMatchObject({ data: '日本', ok: true });
 });
 
-test.each(['3', 'x', '0:abc:x', '0:9999999:', '1:0x:3:', '1:99999:1:'])('%j breaks the protocol', (text) => {
-  expect(feed(`${text}             `).ok).toBe(false);
-});
+test.each(['3', 'x', '0:abc:x', '0:9999999:', '1:0x:3:', '1:99999:1:'])(
+  'rejects the malformed message %j',
+  (text) => {
+    expect(feed(`${text}             `).ok).toBe(false);
+  },
+);
 
-test('a size of zero changes nothing', () => {
+test('ignores a resize to zero', () => {
   expect(feed('1:0:0:')).toEqual({ data: '', sizes: [], ok: true });
 });

@@ -8,7 +8,7 @@ import { sharedHandlers } from './composition.ts';
 /** A stub that tolerates any property access or call during handler registration. */
 const anything: object = new Proxy(() => anything, { get: () => anything });
 
-it('gives workers a handler for each task', () => {
+it('registers a worker handler for every task method', () => {
   const table = new HandlerTable();
   sharedHandlers(table, anything as Services);
   const tasks = allMethods().filter((method) => method.task !== undefined);

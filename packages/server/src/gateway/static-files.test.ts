@@ -57,7 +57,7 @@ test.each([
   ['/assets/plain-1.js', 'br, gzip', 'gzip'],
   ['/assets/plain-1.js', 'br', undefined],
   ['/assets/short-1.js', 'br, gzip', undefined],
-])('%s for a browser that takes "%s" comes as %s', async (path, accepted, encoding) => {
+])('serves %s for Accept-Encoding "%s" with encoding %s', async (path, accepted, encoding) => {
   for (let again = 0; again < 2; again++) {
     const { headers, body } = await get(path, { 'Accept-Encoding': accepted });
     expect(headers['content-encoding']).toBe(encoding);
@@ -69,14 +69,14 @@ test.each([
   }
 });
 
-test('pages have URLs of their own, files must be there', async () => {
+test('serves index.html for page URLs and 404 for missing assets', async () => {
   expect((await get('/qemu/100/summary?x=1')).body.toString()).toBe(index);
   expect((await get('/assets/gone-1.js')).status).toBe(404);
   // Precompressed files cannot be requested directly.
   expect((await get('/assets/both-1.js.br')).status).toBe(404);
 });
 
-test('a browser that has the file gets no bytes', async () => {
+test('responds with 304 and no body when the ETag matches', async () => {
   const { headers } = await get('/assets/both-1.js');
   const again = await get('/assets/both-1.js', { 'If-None-Match': headers.etag ?? '' });
   expect(again.status).toBe(304);

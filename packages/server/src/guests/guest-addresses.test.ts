@@ -7,7 +7,7 @@ const addresses = (...list: string[]) => [
 ];
 
 describe('mainAddress', () => {
-  it('prefers an IPv4 address that others can reach', () => {
+  it('prefers IPv4 and skips loopback and link-local addresses', () => {
     expect(mainAddress(addresses('127.0.0.1', 'fe80::1', '2001:db8::5', '192.0.2.5'))).toBe('192.0.2.5');
     expect(mainAddress(addresses('::1', 'FE80::1', '2001:db8::5'))).toBe('2001:db8::5');
     expect(mainAddress(addresses('127.0.0.1', '169.254.1.1'))).toBeUndefined();
@@ -39,7 +39,7 @@ describe('GuestAddresses', () => {
     return { running, asked, changed, table };
   };
 
-  it('asks again only when an address is old, and sooner where there is none', async () => {
+  it('refreshes stale addresses and retries sooner for guests without an address', async () => {
     const { asked, changed, table } = setUp();
     await table.round(1_000);
     expect(table.get(100)).toBe('192.0.2.7');
@@ -53,7 +53,7 @@ describe('GuestAddresses', () => {
     expect(asked.slice(3).sort()).toEqual([100, 101]);
   });
 
-  it('forgets the address of a guest that was stopped or started again', async () => {
+  it('drops the cached address when a guest is stopped or restarted', async () => {
     const { running, table } = setUp();
     await table.round(1_000);
     running.set(100, { vmid: 100, process: { pid: 9, startTime: 2 } } as unknown as RunningGuest);

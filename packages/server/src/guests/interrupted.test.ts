@@ -85,10 +85,10 @@ async function killedAfter(count: number, method: 'remove' | 'makeBase', work: (
   await undos.runAll(undoRecords(records), 'UPID', (line) => lines.push(String(line)));
 }
 
-describe('a removal', () => {
+describe('guest removal', () => {
   const remove = () => removeWithVolumes(services, qemuKind, 100, new Set(volumes), task());
 
-  test.each([1, 2, 3])('interrupted after %i disks is completed', async (count) => {
+  test.each([1, 2, 3])('completes a removal that was interrupted after %i disks', async (count) => {
     const work =
       count < 3
         ? remove
@@ -101,13 +101,13 @@ describe('a removal', () => {
     expect(() => config()).toThrow(/does not exist/);
   });
 
-  test('interrupted before the first disk has gone leaves the guest as it was', async () => {
+  test('leaves the guest unchanged if interrupted before the first disk is removed', async () => {
     await killedAfter(0, 'remove', remove);
     expect(await images()).toHaveLength(3);
     expect(Object.keys(config())).toEqual(['scsi0', 'scsi1', 'scsi2']);
   });
 
-  test('that cannot be completed leaves a guest which names the disks that it has', async () => {
+  test('keeps the remaining disks in the config when removal fails partway', async () => {
     await services.storage.remove(volumes[0] ?? '');
     const { storage } = services;
     const whole = storage.remove.bind(storage);
@@ -120,34 +120,37 @@ describe('a removal', () => {
   });
 });
 
-describe('a conversion to a template', () => {
+describe('template conversion', () => {
   const convert = () => makeTemplate(services, qemuKind, 100, undefined, 'test', task());
 
-  test.each([1, 2])('interrupted after %i disks is completed', async (count) => {
+  test.each([1, 2])('completes a conversion that was interrupted after %i disks', async (count) => {
     await killedAfter(count, 'makeBase', convert);
     expect(await images()).toEqual(['base-100-disk-0.raw', 'base-100-disk-1.raw', 'base-100-disk-2.raw']);
     expect(config()).toMatchObject({ template: '1', scsi2: 'local:100/base-100-disk-2.raw,size=1M' });
   });
 
-  test.each([0, 1])('interrupted while image %i had both names is completed', async (count) => {
-    const path = (name: string) => join(folder, 'storage/images/100', name);
-    await killedAfter(count, 'makeBase', async () => {
-      await convert().finally(() =>
-        link(path(`vm-100-disk-${count}.raw`), path(`base-100-disk-${count}.raw`)),
-      );
-    });
-    expect(await images()).toEqual(['base-100-disk-0.raw', 'base-100-disk-1.raw', 'base-100-disk-2.raw']);
-    expect(config().template).toBe('1');
-  });
+  test.each([0, 1])(
+    'completes a conversion that was interrupted while image %i had both names',
+    async (count) => {
+      const path = (name: string) => join(folder, 'storage/images/100', name);
+      await killedAfter(count, 'makeBase', async () => {
+        await convert().finally(() =>
+          link(path(`vm-100-disk-${count}.raw`), path(`base-100-disk-${count}.raw`)),
+        );
+      });
+      expect(await images()).toEqual(['base-100-disk-0.raw', 'base-100-disk-1.raw', 'base-100-disk-2.raw']);
+      expect(config().template).toBe('1');
+    },
+  );
 
-  test('interrupted before the first disk leaves the VM as it was', async () => {
+  test('leaves the VM unchanged if interrupted before the first disk is converted', async () => {
     await killedAfter(0, 'makeBase', convert);
     expect(config().template).toBeUndefined();
     await access(join(folder, 'storage/images/100/vm-100-disk-0.raw'));
     expect(() => demandNoBase(qemuKind, 100, config())).not.toThrow();
   });
 
-  test('that was not completed is what a start names', () => {
+  test('refuses to start a partly converted guest and names the command that completes it', () => {
     const base = (text: string) => text.replace('vm-', 'base-');
     expect(() => demandNoBase(qemuKind, 100, { scsi0: base(config().scsi0 ?? '') })).toThrow(
       /'scsi0' of VM 100 is already a base image, .* 'qm template 100'/,
@@ -158,7 +161,7 @@ describe('a conversion to a template', () => {
   });
 });
 
-test('a change or a creation interrupted after its last step stands as a whole', async () => {
+test('undo keeps a completed guest and its volumes, but removes a guest that is still being created', async () => {
   const table = new UndoTable();
   guestUndos(table, services);
   const made = { name: 'volume.remove', args: { volid: volumes[0] ?? '' } };

@@ -52,7 +52,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-test('what was in use goes on working, except what leads into the state of the node', async () => {
+test("approves existing directories and hook scripts, except paths inside the node's state directory", async () => {
   expect((await services.storage.summary('pool')).active).toBe(true);
   expect((await services.storage.summary('keys')).active).toBe(false);
   for (const name of ['shared', 'mounted']) await demandGuestFolder(services, join(folder, name));
@@ -63,7 +63,7 @@ test('what was in use goes on working, except what leads into the state of the n
   });
 });
 
-test('it is listed for review until root@pam approves it; another start records nothing again', async () => {
+test('lists existing uses for review until root@pam approves them, and records them only once', async () => {
   const listed = async () => (await usesToReview(services)).map(({ kind, id }) => `${kind} ${id}`);
   expect(await listed()).toEqual([...['storage pool', 'mapping docs', 'hookscript local:snippets/hook.sh']]);
   await approveScript(services, 'local:snippets/hook.sh');

@@ -18,11 +18,11 @@ describe.each(files)('%s', (name) => {
   const text = read(name);
   const file = parseConfigFile(text, name);
 
-  it('is written back as it was read', () => {
+  it('round-trips byte for byte', () => {
     expect(serializeConfigFile(file)).toBe(text);
   });
 
-  it('is understood', () => {
+  it('has no invalid values or unexpected unknown keys', () => {
     for (const properties of [file.properties, ...Object.values(file.snapshots)]) {
       const { invalid, unknown } = readQemuConfig(properties);
       expect(invalid).toEqual({});
@@ -30,7 +30,7 @@ describe.each(files)('%s', (name) => {
     }
   });
 
-  it('keeps every other line when one option is changed', () => {
+  it('keeps all other lines when one option is changed', () => {
     const changed = mergeChange(file, changeOf({ onboot: true }), false);
     const lines = serializeConfigFile(changed).split('\n');
     const missing = text.split('\n').filter((line) => line !== 'onboot: 0' && !lines.includes(line));

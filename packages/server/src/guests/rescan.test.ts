@@ -28,7 +28,7 @@ const volume = (name: string, size = gib): Volume => ({
   vmid: 100,
 });
 
-test('sizes become those of the volumes, other options stay', () => {
+test('updates sizes from the volumes and keeps other options', () => {
   const file = newConfigFile({ scsi0: 'local:100/vm-100-disk-0.qcow2,discard=on,size=1G', name: 'a' });
   const found = rescanned(qemuKind, file, [volume('100/vm-100-disk-0.qcow2', 3 * gib)]);
   expect(found.file.properties).toEqual({
@@ -38,7 +38,7 @@ test('sizes become those of the volumes, other options stay', () => {
   expect(found.changes.map(String)).toEqual(["size of 'scsi0' is 3G"]);
 });
 
-test('forgotten disks become unused; what a snapshot, a change to come or the node itself needs does not', () => {
+test('adds orphaned disks as unused, but not snapshot, pending, cloud-init or state volumes', () => {
   const file = {
     ...newConfigFile({
       unused0: 'local:100/vm-100-disk-9.qcow2',
@@ -56,7 +56,7 @@ test('forgotten disks become unused; what a snapshot, a change to come or the no
   expect(properties).toEqual({ ...file.properties, unused1: 'local:100/vm-100-disk-3.qcow2' });
 });
 
-test('an unused disk that is in use again is unused no more', () => {
+test('removes the unused entry of a disk that is attached', () => {
   const volid = 'local:100/vm-100-disk-0.qcow2';
   const found = rescanned(qemuKind, newConfigFile({ scsi0: `${volid},size=1G`, unused3: volid }), [
     volume('100/vm-100-disk-0.qcow2'),
@@ -64,13 +64,13 @@ test('an unused disk that is in use again is unused no more', () => {
   expect(found.file.properties).toEqual({ scsi0: `${volid},size=1G` });
 });
 
-test('nothing to do changes nothing', () => {
+test('reports no changes when the config is up to date', () => {
   const file = newConfigFile({ scsi0: 'local:100/vm-100-disk-0.qcow2,size=1G' });
   const found = rescanned(qemuKind, file, [volume('100/vm-100-disk-0.qcow2')]);
   expect(found).toEqual({ file, changes: [] });
 });
 
-test('volumes of a container: sizes, forgotten ones, directories of the node are left alone', () => {
+test('updates sizes and adds orphaned volumes for a container, and ignores bind mounts', () => {
   const file = newConfigFile({
     rootfs: 'local:100/vm-100-disk-0.raw,size=1G',
     mp0: '/srv,mp=/srv',
@@ -89,7 +89,7 @@ test('volumes of a container: sizes, forgotten ones, directories of the node are
   });
 });
 
-test('a rescan adds the disks of the guest, and those of an earlier one only for an administrator of the storage', async () => {
+test('adds disks left by an earlier guest with the same VMID only for a storage administrator', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-rescan-'));
   const paths = dataPaths(folder);
   const store = new MemoryStore();

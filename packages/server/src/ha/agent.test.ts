@@ -29,7 +29,7 @@ function agentOf(facts: { guarded: boolean; running: boolean; backedUp?: boolean
   return { agent: new Agent(env as AgentEnv), begin, writeAgentStatus };
 }
 
-test('a guest starts only once the other nodes can know that it is guarded here', async () => {
+test('starts a guest only after other nodes can see that this node guards it', async () => {
   const facts = { guarded: false, running: false };
   const { agent, begin } = agentOf(facts);
   await agent.round();
@@ -39,7 +39,7 @@ test('a guest starts only once the other nodes can know that it is guarded here'
   expect(begin).toHaveBeenCalledExactlyOnceWith(expect.objectContaining({ kind: 'start', sid: 'vm:100' }));
 });
 
-test('a guest that ran before HA looked after it counts as started once it is guarded', async () => {
+test('reports an already running guest as started only once it is guarded', async () => {
   const facts = { guarded: false, running: true };
   const { agent, writeAgentStatus } = agentOf(facts);
   await agent.round();
@@ -50,7 +50,7 @@ test('a guest that ran before HA looked after it counts as started once it is gu
   expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results }));
 });
 
-test('what a guest is to do waits for the end of its backup', async () => {
+test('postpones an order until the backup of the guest has finished', async () => {
   const facts = { guarded: true, running: false, backedUp: true };
   const { agent, begin } = agentOf(facts);
   await agent.round();

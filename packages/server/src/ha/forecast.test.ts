@@ -34,7 +34,7 @@ function present(documents: Documents, obstacle: Present['obstacle'] = () => und
 
 const resources = 'vm: 100\n\nvm: 101\n\nvm: 103\n';
 
-it('says where the guests of a failing node start, when, and which cannot and why', async () => {
+it('predicts where and when the guests of a failed node restart, or why they cannot', async () => {
   const rules = 'node-affinity: only\n\tresources vm:101\n\tnodes n1\n\tstrict 1\n';
   const { guests, quorate } = await forecast(present({ resources, rules }), 'n1');
   expect(quorate).toBe(true);
@@ -47,7 +47,7 @@ it('says where the guests of a failing node start, when, and which cannot and wh
   expect(found.has('vm:103')).toBe(false);
 });
 
-it('names what a node lacks', async () => {
+it('reports why each remaining node cannot run the guest', async () => {
   const { guests } = await forecast(
     present({ resources }, (_sid, node) => (node === 'n1' ? undefined : 'no storage')),
     'n1',
@@ -56,7 +56,7 @@ it('names what a node lacks', async () => {
   expect(String(first?.reason)).toBe('n2: no storage; n3: no storage');
 });
 
-it('plans migrations until the load is even, over all guests', () => {
+it('plans migrations across all guests until the load is balanced', () => {
   const { imbalance, moves } = balancePlan(present({ resources }));
   expect(imbalance).toBeGreaterThan(0.5);
   expect(moves).toMatchObject([{ from: 'n1', to: 'n3' }]);

@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-test('HA is disarmed for a trial, and armed again by whoever comes first', async () => {
+test('disarms HA for a network trial and rearms it only once', async () => {
   await status({});
   // Simulate the HA manager processing the command.
   store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
@@ -38,7 +38,7 @@ test.each([
   ['HA is not in use', undefined],
   ['a user has disarmed it', { disarm: { mode: 'ignore', state: 'disarmed' } }],
   ['no manager acts', { timestamp: 1 }],
-])('nothing is asked of HA when %s', async (_when, more) => {
+])('sends no HA commands when %s', async (_when, more) => {
   if (more) await status(more);
   const host = { paths: { root }, store };
   await disarmHa(host, signal);

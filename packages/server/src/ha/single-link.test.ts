@@ -15,7 +15,7 @@ function clusterOf(nodes: Record<string, { address: string; address1?: string }>
   } as unknown as ConfigStore;
 }
 
-it('wants a second network between the nodes, or that somebody accepts to have one', async () => {
+it('requires a second network between the nodes unless a single link has been accepted', async () => {
   const two = clusterOf({ pve1: { address: '192.0.2.1', address1: '198.51.100.1' } });
   expect(() => demandSecondLink(two)).not.toThrow();
   const one = clusterOf({

@@ -13,7 +13,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const users = { gateway: { uid: 10_001, gid: 10_001 }, guest: { uid: 10_002, gid: 10_002 } };
 const isRoot = process.getuid?.() === 0;
 
-test('folders with their owners and modes; a second call mends only', async (context) => {
+test('creates directories with their owners and modes, and only missing ones on a second call', async (context) => {
   if (!isRoot) context.skip('only root can give folders away');
   const data = join(folder, 'deep', 'data');
   expect((await makeDataFolders(data, users))[0]).toBe(join(folder, 'deep'));
@@ -31,7 +31,7 @@ test('folders with their owners and modes; a second call mends only', async (con
   expect(await makeDataFolders(data, users)).toEqual([join(data, 'spool')]);
 });
 
-test('what was made is taken back when a folder cannot be made', async (context) => {
+test('removes the directories it created when a later one cannot be created', async (context) => {
   if (!isRoot) context.skip('only root can give folders away');
   const data = join(folder, 'data');
   mkdirSync(data);
@@ -44,7 +44,7 @@ test('what was made is taken back when a folder cannot be made', async (context)
   expect(existsSync(join(folder, 'new'))).toBe(false);
 });
 
-test('socket addresses have 107 bytes', () => {
+test('reports a data directory whose socket paths would exceed 107 bytes', () => {
   const room = 107 - Buffer.byteLength('/run/qemu/999999999.serial0');
   expect(socketPathProblem(`/${'a'.repeat(room - 1)}`)).toBeUndefined();
   expect(socketPathProblem(`/${'a'.repeat(room)}`)).toContain('1 bytes too long');

@@ -21,7 +21,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const mode = (path: string) => (statSync(path).mode & 0o7777).toString(8);
 
-test('an atomic write replaces content and mode and leaves nothing else behind', async () => {
+test('writeFileAtomic replaces content and mode and leaves no temporary file', async () => {
   const path = join(folder, 'secret');
   writeFileSync(path, 'old');
   await writeFileAtomic(path, 'new', { mode: 0o600 });
@@ -30,7 +30,7 @@ test('an atomic write replaces content and mode and leaves nothing else behind',
   expect(readdirSync(folder)).toEqual(['secret']);
 });
 
-test('the mode does not depend on the umask', async () => {
+test('writeFileAtomic sets the mode regardless of the umask', async () => {
   const before = process.umask(0o077);
   try {
     await writeFileAtomic(join(folder, 'open'), new Uint8Array([1, 2]), { mode: 0o644 });
@@ -40,14 +40,14 @@ test('the mode does not depend on the umask', async () => {
   expect(mode(join(folder, 'open'))).toBe('644');
 });
 
-test('parallel writes of one file leave one whole content', async () => {
+test('concurrent writes to one file leave the complete content of one write', async () => {
   const path = join(folder, 'race');
   const texts = Array.from({ length: 20 }, (_unused, index) => String(index).repeat(100_000));
   await Promise.all(texts.map((text) => writeFileAtomic(path, text)));
   expect(texts).toContain(readFileSync(path, 'utf8'));
 });
 
-test('a write that fails takes its temporary file away', async () => {
+test('a failed write removes its temporary file', async () => {
   const inside = join(folder, 'blocked');
   mkdirSync(join(inside, 'target'), { recursive: true });
   await expect(writeFileAtomic(join(inside, 'target'), 'x')).rejects.toThrow();
@@ -55,7 +55,7 @@ test('a write that fails takes its temporary file away', async () => {
   await expect(writeFileAtomic(join(folder, 'missing', 'x'), 'x')).rejects.toThrow('ENOENT');
 });
 
-test('ensureDir makes parents, mends the mode and tells what it made', async () => {
+test('ensureDir creates parents, corrects the mode and returns the topmost new directory', async () => {
   const path = join(folder, 'a', 'b');
   expect(await ensureDir(path, { mode: 0o750 })).toBe(join(folder, 'a'));
   expect(mode(path)).toBe('750');
@@ -66,7 +66,7 @@ test('ensureDir makes parents, mends the mode and tells what it made', async () 
   await expect(ensureDir(join(folder, 'file'))).rejects.toThrow();
 });
 
-test('readTextIfPresent hides absence only', () => {
+test('readTextIfPresent returns undefined for a missing file and throws on other errors', () => {
   expect(readTextIfPresent(join(folder, 'nothing'))).toBeUndefined();
   expect(readTextIfPresent(join(folder, 'file', 'below'))).toBeUndefined();
   expect(() => readTextIfPresent(folder)).toThrow('EISDIR');

@@ -15,8 +15,8 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 const numbered = (from: number, to: number): string[] =>
   Array.from({ length: to - from }, (_, i) => `line ${from + i} ü${'x'.repeat((from + i) % 90)}`);
 
-describe('pages', () => {
-  test('of a missing, an empty and a short file', async () => {
+describe('readLines', () => {
+  test('handles missing, empty and short files', async () => {
     expect(await readLines(path, 0, 50)).toEqual({ lines: [], total: 0 });
     writeFileSync(path, '');
     expect(await readLines(path, 0, 50)).toEqual({ lines: [], total: 0 });
@@ -25,7 +25,7 @@ describe('pages', () => {
     expect(await readLines(path, 1, 1)).toEqual({ lines: [''], total: 3 });
   });
 
-  test('of a large file are those of the whole text, wherever they begin', async () => {
+  test('returns the correct page of a large file from any start line', async () => {
     const all = numbered(0, 30_000);
     writeFileSync(path, `${all.join('\n')}\n`);
     for (const start of [0, 1, 999, 1000, 1001, 15_432, 29_990, 29_999, 30_000, 40_000]) {
@@ -38,7 +38,7 @@ describe('pages', () => {
     expect((await readLines(path, 0, 0)).lines).toEqual(all);
   });
 
-  test('of a file that grows, also in the middle of a line', async () => {
+  test('follows a file that grows mid-line or is replaced', async () => {
     writeFileSync(path, numbered(0, 20_000).join('\n'));
     expect((await readLines(path, 19_999, 5)).lines).toEqual(numbered(19_999, 20_000));
     appendFileSync(path, ' and more\nlast\n');
@@ -50,7 +50,7 @@ describe('pages', () => {
     expect(await readLines(path, 0, 1)).toEqual({ lines: numbered(7, 8), total: 19_993 });
   });
 
-  test('end at 16 MiB and go on from there; memory and waiting stay small', async () => {
+  test('caps pages at 16 MiB and keeps memory use and event loop delay low', async () => {
     const line = `${'y'.repeat(1023)}\n`;
     writeFileSync(path, line.repeat(64 * 1024));
     const before = process.memoryUsage().arrayBuffers;
@@ -72,7 +72,7 @@ describe('pages', () => {
   });
 });
 
-test('all lines in portions, also across characters and without a last line end', async () => {
+test('eachLine handles multibyte characters, a missing final newline and a missing file', async () => {
   const all = numbered(0, 20_000);
   writeFileSync(path, all.join('\n'));
   const seen: string[] = [];
@@ -81,7 +81,7 @@ test('all lines in portions, also across characters and without a last line end'
   expect(seen).toEqual(all);
 });
 
-test('the tail of a file is bounded', () => {
+test('readTail honors the start offset and the size limit', () => {
   expect(readTail(path, 0)).toBe('');
   writeFileSync(path, `${'a'.repeat(100)}end`);
   expect(readTail(path, 100)).toBe('end');

@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-test('lines reach a file at once and in order', () => {
+test('writes lines to a file synchronously and in order', () => {
   const path = join(folder, 'log');
   const fd = openSync(path, 'a');
   const log = createLogWriter(fd);
@@ -22,7 +22,7 @@ test('lines reach a file at once and in order', () => {
   closeSync(fd);
 });
 
-test('a device without space costs lines and no time', async () => {
+test('drops lines without blocking when the device is full', async () => {
   const fd = openSync('/dev/full', 'w');
   const log = createLogWriter(fd);
   const begin = performance.now();
@@ -32,7 +32,7 @@ test('a device without space costs lines and no time', async () => {
   closeSync(fd);
 });
 
-test('a reader that is stuck blocks nobody, and is told later how many lines were lost', async () => {
+test('does not block on a stalled reader and later reports the number of lost lines', async () => {
   const path = join(folder, 'pipe');
   execFileSync('mkfifo', [path]);
   const from = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -61,7 +61,7 @@ test('a reader that is stuck blocks nobody, and is told later how many lines wer
   closeSync(to);
 });
 
-test('the last words of a process that ends are written', () => {
+test('flushes pending lines when the process exits', () => {
   const script = `
     const { createLogWriter } = await import(${JSON.stringify(new URL('./log-writer.ts', import.meta.url).pathname)});
     const log = createLogWriter(1);

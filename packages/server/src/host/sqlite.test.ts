@@ -42,7 +42,7 @@ function waysToInsert(): ((...item: Item) => unknown)[] {
 }
 
 describe('statements', () => {
-  test('get and all of one statement do not see each other’s parameters', () => {
+  test('get and all do not share parameters on the same statement', () => {
     database.prepare<Item>(insertItem).run('a', 1);
     const select = database.prepare<[string], Item>('SELECT name, size FROM item WHERE name = ?');
     expect(select.all('a')).toEqual([['a', 1]]);
@@ -51,7 +51,7 @@ describe('statements', () => {
     expect(select.all('b')).toEqual([]);
   });
 
-  test('run returns how many rows were changed', () => {
+  test('run returns the number of changed rows', () => {
     const insert = database.prepare<Item>('INSERT OR IGNORE INTO item VALUES (?, ?)');
     expect(insert.run('a', 1)).toBe(1);
     expect(insert.run('a', 2)).toBe(0);
@@ -59,7 +59,7 @@ describe('statements', () => {
     expect(items()).toEqual([['a', 5]]);
   });
 
-  test('after a failed write the next one uses its own parameters', () => {
+  test('binds fresh parameters after a failed write', () => {
     for (const call of waysToInsert()) {
       database.exec("DELETE FROM item; INSERT INTO item VALUES ('a', 1)");
       expect(sqliteCode(errorOf(() => call('a', 2)))).toBe('SQLITE_CONSTRAINT');
@@ -71,7 +71,7 @@ describe('statements', () => {
     }
   });
 
-  test('after a write that found the database locked, transactions work again', () => {
+  test('allows transactions after a write failed on a locked database', () => {
     const other = openSqlite(file, { busyTimeout: 10 });
     for (const [index, call] of waysToInsert().entries()) {
       other.exec('BEGIN IMMEDIATE');
@@ -83,7 +83,7 @@ describe('statements', () => {
     other.close();
   });
 
-  test('a row read before does not hide what another connection has written', () => {
+  test("sees another connection's write after an earlier read", () => {
     const other = openSqlite(file);
     const select = database.prepare<[string], [number]>('SELECT size FROM item WHERE name >= ?');
     other.exec("INSERT INTO item VALUES ('a', 1), ('b', 1)");
@@ -93,7 +93,7 @@ describe('statements', () => {
     other.close();
   });
 
-  test('values keep their type: text, whole numbers below 2^53, bytes, null', () => {
+  test('round-trips text, integers below 2^53, bytes and null', () => {
     database.exec('CREATE TABLE value (text TEXT, number INTEGER, bytes BLOB, absent TEXT)');
     const row: [string, number, Uint8Array, null] = [
       '日本語 😀',
@@ -111,7 +111,7 @@ describe('statements', () => {
     expect(() => large.all()).toThrow('too large');
   });
 
-  test('a write with rows is done completely, and an error of its commit is thrown, by get, all and run', () => {
+  test('get, all and run complete a RETURNING write and throw its commit error', () => {
     database.exec(`INSERT INTO item VALUES ('a', 0), ('b', 0);
       CREATE TABLE label (item TEXT REFERENCES item DEFERRABLE INITIALLY DEFERRED)`);
     const update = database.prepare<[], [string]>('UPDATE item SET size = size + 1 RETURNING name');
@@ -129,7 +129,7 @@ describe('statements', () => {
     expect(database.transaction(() => update.all())).toEqual([['a'], ['b']]);
   });
 
-  test('errors have their code, whichever call throws them', () => {
+  test('reports the SQLite error code from get, all and run', () => {
     database.exec('PRAGMA max_page_count = 8');
     for (const call of waysToInsert())
       expect(sqliteCode(errorOf(() => call('x'.repeat(100_000), 1)))).toBe('SQLITE_FULL');
@@ -138,7 +138,7 @@ describe('statements', () => {
     expect(sqliteCode(new Error('database is locked'))).toBeUndefined();
   });
 
-  test('a damaged page is reported as such', () => {
+  test('reports a corrupt page as SQLITE_CORRUPT', () => {
     const insert = database.prepare<Item>(insertItem);
     database.transaction(() => {
       for (let i = 0; i < 1000; i++) insert.run(`item${i}`, i);
@@ -154,7 +154,7 @@ describe('statements', () => {
     other.close();
   });
 
-  test('what SQLite cannot store is refused, and the next call is none the worse', () => {
+  test('rejects values that SQLite cannot store and remains usable', () => {
     const insert = database.prepare<Item>(insertItem);
     expect(() => insert.run('a\0b', 1)).toThrow('NUL');
     expect(() => insert.run('a', undefined as unknown as number)).toThrow('cannot be bound');
@@ -166,7 +166,7 @@ describe('statements', () => {
 });
 
 describe('transactions', () => {
-  test('are whole, or nothing when the work throws', () => {
+  test('commits on success and rolls back when the callback throws', () => {
     const insert = database.prepare<Item>(insertItem);
     expect(database.transaction(() => insert.run('a', 1))).toBe(1);
     const failing = (): void => {
@@ -179,7 +179,7 @@ describe('transactions', () => {
     expect(items().length).toBe(2);
   });
 
-  test('are rolled back when COMMIT fails', () => {
+  test('rolls back when COMMIT fails', () => {
     database.exec('CREATE TABLE label (item TEXT REFERENCES item DEFERRABLE INITIALLY DEFERRED)');
     const failing = (): void =>
       database.transaction(() => database.exec("INSERT INTO label VALUES ('none')"));
@@ -190,25 +190,25 @@ describe('transactions', () => {
   });
 });
 
-describe('files', () => {
-  test('are readable by their owner only, with the write-ahead log', () => {
+describe('database files', () => {
+  test('creates the database and its write-ahead log with mode 0600', () => {
     database.exec("INSERT INTO item VALUES ('a', 1)");
     for (const name of [file, `${file}-wal`]) expect(statSync(name).mode & 0o777, name).toBe(0o600);
   });
 
-  test('are in WAL mode and synced at every commit', () => {
+  test('uses WAL mode and syncs on every commit', () => {
     expect(database.prepare<[], [string]>('PRAGMA journal_mode').get()).toEqual(['wal']);
     expect(database.prepare<[], [number]>('PRAGMA synchronous').get()).toEqual([2]);
   });
 
-  test('that are no database are named in the error', () => {
+  test('reports a file that is not a database or cannot be opened', () => {
     const other = join(folder, 'notes.txt');
     writeFileSync(other, 'shopping list\n'.repeat(1000));
     expect(() => openSqlite(other)).toThrow(`'${other}' is not a SQLite database`);
     expect(() => openSqlite(join(folder, 'none', 'x.db'))).toThrow('Cannot open the database');
   });
 
-  test('that are closed are not used any more', () => {
+  test('rejects use after close', () => {
     const select = database.prepare('SELECT 1');
     select.get();
     database.close();

@@ -14,7 +14,7 @@ function runScript(input: string): { status: number | null; lines: string[] } {
   return { status, lines: stdout.trim().split('\n') };
 }
 
-test('an exception in a guarded callback is recorded and ends only what the callback belongs to', () => {
+test('records an exception in a guarded callback and runs its cleanup without affecting other listeners', () => {
   const report = vi.fn();
   reportUnexpected(report);
   const source = new EventEmitter();
@@ -43,7 +43,7 @@ test('an exception in a guarded callback is recorded and ends only what the call
   });
 });
 
-test('a fault that repeats is counted each time and reported a bounded number of times', () => {
+test('counts every repeated error but rate-limits reports', () => {
   const report = vi.fn();
   reportUnexpected(report);
   const before = unexpectedErrors().count;
@@ -53,14 +53,14 @@ test('a fault that repeats is counted each time and reported a bounded number of
   expect(report.mock.calls.length).toBeLessThanOrEqual(60);
 });
 
-test('a report that fails is no further exception', () => {
+test('does not throw when the reporter fails', () => {
   reportUnexpected(() => {
     throw new Error('the disk is full');
   });
   recordUnexpected(new Error('first'), 'a timer');
 });
 
-test('the call of a callback that throws fails at once, and others go on', () => {
+test('fails only the call whose callback throws', () => {
   const script = `
     import { keepServing, untilFailure, unexpectedErrors } from ${JSON.stringify(new URL('./unexpected-errors.ts', import.meta.url).pathname)};
     keepServing();
@@ -72,7 +72,7 @@ test('the call of a callback that throws fails at once, and others go on', () =>
   expect(runScript(script)).toEqual({ status: 0, lines: ['answered one, failed two, answered three 1'] });
 });
 
-test('a process that keeps serving survives exceptions in timers, sockets and promises', () => {
+test('keepServing survives exceptions in timers, sockets and promises', () => {
   const script = `
     import { connect, createServer } from 'node:net';
     import { keepServing, reportUnexpected, unexpectedErrors } from ${JSON.stringify(new URL('./unexpected-errors.ts', import.meta.url).pathname)};

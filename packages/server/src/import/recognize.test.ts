@@ -15,8 +15,8 @@ const cases = readdirSync(folder)
   .filter((name) => name.endsWith('.ovf'))
   .map((name) => name.replace(/\.ovf$/, ''));
 
-describe('recogniseMachine', () => {
-  it.each(cases)('%s', (name) => {
+describe('recognizeMachine', () => {
+  it.each(cases)('matches the golden file for %s', (name) => {
     const machine = recogniseMachine(parseOvf(readFileSync(join(folder, `${name}.ovf`), 'utf8')));
     const golden = join(folder, `${name}.json`);
     const text = `${JSON.stringify(machine, null, 2)}\n`;
@@ -39,7 +39,7 @@ const diskAt = (href: string, attributes = '') =>
     item({ ResourceType: 17, InstanceID: 1, ElementName: 'disk', HostResource: 'ovf:/disk/d' }),
   );
 
-describe('what cannot be kept becomes a warning', () => {
+describe('import warnings', () => {
   it.each([
     ['../../etc/shadow', ''],
     ['/etc/shadow', ''],
@@ -50,7 +50,7 @@ describe('what cannot be kept becomes a warning', () => {
     ['a.iso', ''],
     ['%zz.vmdk', ''],
     ['a.qcow2.gz', ''],
-  ])('a disk %s %s', (href, attributes) => {
+  ])('reports the disk %s %s as unsupported', (href, attributes) => {
     const machine = diskAt(href, attributes);
     expect(machine.disks).toEqual({});
     expect(machine.warnings.map((one) => one.type)).toEqual(['disk-unsupported', 'no-disks']);
@@ -62,14 +62,14 @@ describe('what cannot be kept becomes a warning', () => {
     ['./disk%20%281%29.vmdk', '', 'disk (1).vmdk'],
     ['web/disk1.vmdk', '', 'disk1.vmdk'],
     ['8f2a0c5e-5c1b-4c3e-9f52-0d8f6d1f0a11', '', '8f2a0c5e-5c1b-4c3e-9f52-0d8f6d1f0a11'],
-  ])('but not a disk %s', (href, attributes, file) => {
+  ])('accepts the disk %s without warnings', (href, attributes, file) => {
     expect(diskAt(href, attributes)).toMatchObject({
       disks: { scsi0: { file, size: 1 } },
       warnings: [],
     });
   });
 
-  it('values that no guest has', () => {
+  it('warns about invalid CPU, memory and network values and uses defaults', () => {
     const machine = recognise(
       '',
       item({ ResourceType: 3, InstanceID: 1, VirtualQuantity: 9999999 }) +
@@ -86,7 +86,7 @@ describe('what cannot be kept becomes a warning', () => {
     ]);
   });
 
-  it('disks beyond the places of their bus move to SCSI', () => {
+  it('moves disks to SCSI when their bus is full', () => {
     const disks = Array.from({ length: 8 }, (_, index) => index);
     const machine = recognise(
       `<DiskSection>${disks.map((i) => `<Disk diskId="d${i}" capacity="1024"/>`).join('')}</DiskSection>`,
@@ -109,14 +109,14 @@ describe('what cannot be kept becomes a warning', () => {
     expect(machine.config.boot).toBe('order=sata0');
   });
 
-  it('more machines than one', () => {
+  it('warns if the descriptor contains more than one machine', () => {
     const one = '<VirtualSystem id="a"><VirtualHardwareSection/></VirtualSystem>';
     const text = `<Envelope><VirtualSystemCollection id="c">${one}${one}</VirtualSystemCollection></Envelope>`;
     expect(recogniseMachine(parseOvf(text)).warnings[0]).toEqual({ type: 'more-machines', value: '2' });
   });
 });
 
-it('the capacity of a disk may be a property with a default', () => {
+it("resolves a disk capacity that references a property to the property's default", () => {
   const disk = item({ ResourceType: 17, InstanceID: 1, HostResource: '/disk/d' });
   const section = (capacity: string) =>
     `<DiskSection><Disk diskId="d" capacity="${capacity}" capacityAllocationUnits="GigaBytes"/></DiskSection>
@@ -134,7 +134,7 @@ it.each([
   ['Straße 7', 'Strasse-7'],
   ['Łódź', 'Lodz'],
   ['社内', undefined],
-])('the name %s becomes %s', (given, name) => {
+])('converts the name %s to %s', (given, name) => {
   const text = `<Envelope><VirtualSystem id="x"><Name>${given}</Name><VirtualHardwareSection/></VirtualSystem></Envelope>`;
   expect(recogniseMachine(parseOvf(text)).config.name).toBe(name);
 });
@@ -159,7 +159,7 @@ it.each([
   [{ cim: 103 }, 'win7'],
   [{ cim: 4711 }, undefined],
   [{}, undefined],
-])('%j is ostype %s', (hints, ostype) => {
+])('maps the OS hints %j to ostype %s', (hints, ostype) => {
   expect(recogniseOs(hints)).toBe(ostype);
 });
 
@@ -171,6 +171,6 @@ it.each([
   ['KiB', 1024],
   ['byte * 10^6', 1e6],
   ['hertz * 10^6', undefined],
-])('units %s', (units, bytes) => {
+])('parses the allocation unit %s', (units, bytes) => {
   expect(unitBytes(units)).toBe(bytes);
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { child, childText, parseXml } from './xml.ts';
 
 describe('parseXml', () => {
-  it('reads elements, attributes, text, CDATA, comments and character references', () => {
+  it('parses elements, attributes, text, CDATA, comments and character references', () => {
     const root = parseXml(
       `\ufeff<?xml version="1.0"?><!-- <x> --><a:root xmlns:a="u" a:id="1" note='&quot;&#x41;&#66;'>
         <b>one &amp; <![CDATA[<two>]]> &lt;</b><c/>
@@ -43,11 +43,11 @@ describe('parseXml', () => {
       `<a ${Array.from({ length: 200 }, (_, i) => `b${i}="1"`).join(' ')}/>`,
       /too many attributes/,
     ],
-  ])('refuses %s', (_what, text, problem) => {
+  ])('rejects %s', (_what, text, problem) => {
     expect(() => parseXml(text)).toThrow(problem);
   });
 
-  it('is not slowed down by hostile text', () => {
+  it('rejects pathological input within a time limit', () => {
     const before = performance.now();
     for (const text of [
       `<a ${'b="" '.repeat(50_000)}`,

@@ -19,7 +19,7 @@ afterEach(() => {
 
 const day = 86_400;
 
-it('keeps measurements over a restart, and goes on with the step that was not over', () => {
+it('persists metrics across a restart and resumes the unfinished interval', () => {
   const before = new Series(archive.series('storage/local'));
   const whole = new Series();
   for (let time = 0; time < 2 * day; time += 3600)
@@ -33,7 +33,7 @@ it('keeps measurements over a restart, and goes on with the step that was not ov
   expect(after.read('month')).toEqual(whole.read('month'));
 });
 
-it('drops points that no time frame shows any more, and whole series', () => {
+it('prunes points outside their time frame and deletes a whole series', () => {
   const series = new Series(archive.series('guest/100'));
   for (let time = 0; time < 100 * 1800; time += 1800) series.add(time, { cpu: 1 });
   series.flush();

@@ -8,7 +8,7 @@ afterEach(() => void vi.useRealTimers());
 /** Returns the bytes received on all interfaces since boot. */
 const received = () => [...networkTraffic().values()].reduce((sum, one) => sum + one.received, 0);
 
-it('counts only the traffic since its start', () => {
+it('counts only traffic since the sampler started', () => {
   const noGuests = { all: () => [].values(), get: () => undefined, warning: () => undefined };
   const before = received();
   const sampler = new Sampler(noGuests, 2, (_, resident) => resident);

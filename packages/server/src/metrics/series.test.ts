@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Series } from './series.ts';
 
-test('values of one step are averaged, their maximum is kept', () => {
+test('averages the values within a step and tracks their maximum', () => {
   const series = new Series();
   series.add(600, { cpu: 0.2 });
   series.add(610, { cpu: 0.4 });
@@ -14,7 +14,7 @@ test('values of one step are averaged, their maximum is kept', () => {
   expect(series.read('day')).toHaveLength(1);
 });
 
-test('each time frame keeps a limited number of points', () => {
+test('limits the number of points per time frame', () => {
   const series = new Series();
   for (let time = 0; time < 3 * 3600; time += 10) series.add(time, { a: time });
   expect(series.read('hour')).toHaveLength(70);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { trendOf } from './trend.ts';
 
-it('averages two minutes each, the present ones last, and leaves gaps', () => {
+it('averages two-minute buckets, newest last, with null for gaps', () => {
   const now = 1_200_059;
   const points = [
     { time: 1_199_820, cpu: 1 },

@@ -42,7 +42,7 @@ const arrive = (store: ConfigStore, source: ConfigStore, signal?: AbortSignal) =
   );
 
 test.each([true, false])(
-  'a guest is taken over although an answer was lost (carried out: %s)',
+  'takes over a guest after a lost commit response (commit applied: %s)',
   async (isDone) => {
     const store = await migrating();
     await arrive(forgetful(store, 2, isDone), store, new AbortController().signal);
@@ -52,7 +52,7 @@ test.each([true, false])(
   },
 );
 
-test('the source takes its guest back while the answer is awaited', async () => {
+test('fails if the source reclaims the guest while the takeover is being retried', async () => {
   const store = await migrating();
   const arriving = arrive(forgetful(store, 1, false), store, new AbortController().signal);
   const path = guestPath('qemu', 'pve1', 100);
@@ -61,7 +61,7 @@ test('the source takes its guest back while the answer is awaited', async () => 
   expect(store.get(claimPath(100))?.text).toBe('qemu pve1\n');
 });
 
-test('without an answer it ends when the task is stopped', async () => {
+test('stops retrying when the task is aborted', async () => {
   const store = await migrating();
   const stopped = AbortSignal.abort();
   await expect(arrive(forgetful(store, 9, false), store, stopped)).rejects.toThrow('no answer');

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { bridgesOf, isUsable } from './preflight.ts';
 import { neededCpu } from './qemu/cpu-requirements.ts';
 
-it('knows the bridges of a guest, each once', () => {
+it('lists the bridges of a guest without duplicates', () => {
   const properties = {
     net0: 'virtio=02:00:00:00:00:01,bridge=vmbr0,tag=5',
     net1: 'name=eth1,bridge=vmbr1,type=veth',
@@ -13,7 +13,7 @@ it('knows the bridges of a guest, each once', () => {
   expect(bridgesOf(properties)).toEqual(['vmbr0', 'vmbr1']);
 });
 
-it('compares processors where they decide about a start or a running guest', () => {
+it('requires matching CPU flags only for a named model under KVM or a running host or max model', () => {
   const args = (accelerator: string, cpu: string) => ['-accel', accelerator, '-cpu', cpu];
   expect(neededCpu(args('kvm', 'Haswell,enforce=on'), false)).toEqual({
     accelerator: 'kvm',
@@ -25,7 +25,7 @@ it('compares processors where they decide about a start or a running guest', () 
   expect(neededCpu(args('tcg,thread=multi', 'max'), true)?.accelerator).toBe('tcg');
 });
 
-it('takes a mapping for usable that has a device of the node without a problem, or several', () => {
+it('accepts a mapping that has one healthy device or several devices on the node', () => {
   const map = ['node=pve1,id=1234:5678,path=01:00.0', 'node=pve2,id=1234:5678,path=02:00.0'];
   const checks = [{ severity: 'error' }];
   expect(isUsable({ id: 'gpu', map, checks: [] }, 'pve2')).toBe(true);

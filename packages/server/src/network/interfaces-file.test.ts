@@ -59,11 +59,11 @@ test.each([
   ['an open continuation', 'auto lo \\'],
   ['a mapping', 'mapping eth0\n  script /x\n  map HOME eth0-home\n\niface eth0-home inet dhcp\n'],
   ['text before all', 'nonsense here\nauto lo\n   more nonsense\n'],
-])('writes what it read: %s', (_name, text) => {
+])('round-trips %s', (_name, text) => {
   expect(InterfacesFile.parse(text).toString()).toBe(text);
 });
 
-test('reads stanzas and options', () => {
+test('parses stanzas and options', () => {
   const file = InterfacesFile.parse(sample);
   expect(file.problems).toEqual([]);
   expect(file.autoNames()).toEqual(['lo', 'eno1', 'vmbr0']);
@@ -87,20 +87,20 @@ test('reads stanzas and options', () => {
   });
 });
 
-test('names what it does not understand, by line', () => {
+test('reports unparsable lines with their line number', () => {
   const file = InterfacesFile.parse(
     '# first\nauto lo \\\n  eth0\nadress 1\niface lo inet loopback\n  fine 1\n',
   );
   expect(file.problems).toEqual([{ line: 4, text: 'adress 1' }]);
 });
 
-test('a changed value changes its line only, with the blanks in it', () => {
+test('changes only the line of a changed value and keeps its whitespace', () => {
   const file = InterfacesFile.parse(sample);
   file.setValues(only(file, 'vmbr0'), 'gateway', ['192.0.2.2']);
   expect(difference(sample, file.toString())).toEqual(['-	gateway   192.0.2.1', '+	gateway   192.0.2.2']);
 });
 
-test('new options come behind the others, indented like them', () => {
+test('appends new options after the existing ones with the same indentation', () => {
   const file = InterfacesFile.parse(sample);
   file.setValues(only(file, 'vmbr0', 'inet6'), 'mtu', ['9000']);
   file.setValues(only(file, 'eno1'), 'mtu', ['9000']);
@@ -110,7 +110,7 @@ test('new options come behind the others, indented like them', () => {
   expect(difference(sample, text)).toEqual(['+	mtu 9000', '+    mtu 9000']);
 });
 
-test('several values of one option: change, add, remove', () => {
+test('changes, adds and removes values of a repeated option', () => {
   const file = InterfacesFile.parse(sample);
   const bridge = only(file, 'vmbr0');
   const [first = ''] = file.values(bridge, 'up');
@@ -125,7 +125,7 @@ test('several values of one option: change, add, remove', () => {
   expect(file.values(bridge, 'up')).toEqual([]);
 });
 
-test('a change and its reversal give the first text', () => {
+test('restores the original text when changes are reversed', () => {
   const file = InterfacesFile.parse(sample);
   const bridge = only(file, 'vmbr0');
   file.setValues(bridge, 'address', ['192.0.2.77/24']);
@@ -142,7 +142,7 @@ test('a change and its reversal give the first text', () => {
   expect(file.toString()).toBe(sample);
 });
 
-test('auto: above the definition, below its comments; several names on one line', () => {
+test('inserts auto between a stanza and its comments, and edits auto lines with several names', () => {
   const file = InterfacesFile.parse('# uplink\niface a inet manual\n\nauto b c\niface b inet manual\n');
   file.setAuto('a', true);
   file.setAuto('b', false);
@@ -152,7 +152,7 @@ test('auto: above the definition, below its comments; several names on one line'
   expect(file.autoNames()).toEqual(['a']);
 });
 
-test('a definition is added at the end of any file', () => {
+test('appends a stanza regardless of how the file ends', () => {
   const options = [
     ['address', '192.0.2.1/24'],
     ['bridge-ports', 'none'],
@@ -171,7 +171,7 @@ test('a definition is added at the end of any file', () => {
   expect(InterfacesFile.parse(add(sample)).ifaces('vmbr9')).toHaveLength(1);
 });
 
-test('a removed definition takes its own comments along and no others', () => {
+test('removes a stanza with its own comments and keeps all others', () => {
   const file = InterfacesFile.parse(sample);
   file.setAuto('vmbr0', false);
   for (const stanza of file.ifaces('vmbr0')) file.removeIface(stanza);

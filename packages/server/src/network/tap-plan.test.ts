@@ -9,7 +9,7 @@ import {
   vlanDevice,
 } from './tap-plan.ts';
 
-test('VLANs of a port: tag, trunks, both, neither', () => {
+test('builds port VLAN commands for a tag, trunks, both and neither', () => {
   expect(portVlanCommands('tap100i0', { tag: 5 })).toEqual([
     'vlan del dev tap100i0 vid 1-4094',
     'vlan add dev tap100i0 vid 5 pvid untagged',
@@ -32,7 +32,7 @@ test('VLANs of a port: tag, trunks, both, neither', () => {
   ]);
 });
 
-test('a limit holds in both directions', () => {
+test('applies a rate limit in both directions', () => {
   const tbf = 'tbf rate 10485760bit burst 131072b latency 100ms';
   expect(shapeCommands('tap100i0', 1.25)).toEqual([
     `qdisc replace dev tap100i0 root ${tbf}`,
@@ -49,7 +49,7 @@ test('a limit holds in both directions', () => {
   expect(shaperName('tap999999999i31')).toBe('ifb999999999i31');
 });
 
-test('a bridge for one VLAN', () => {
+test('builds the commands and names for a per-VLAN bridge', () => {
   const facts = { uplinks: ['eno1', 'enp129s0f0np0'], mtu: 9000, alias: 'ryokan vlan 42 of vmbr0' };
   expect(vlanBridgeCommands('vmbr0', 42, facts)).toEqual([
     'link add name vmbr0v42 mtu 9000 type bridge stp_state 0 forward_delay 0',

@@ -59,12 +59,12 @@ test.each<[string, [string, string][], boolean]>([
     true,
   ],
   ['a matcher that is disabled', [['disable', '1']], false],
-])('a matcher with %s', (_what, lines, matches) => {
+])('evaluates a matcher for this case: %s', (_what, lines, matches) => {
   const sections = [section('smtp', 'office'), section('matcher', 'a', ['target', 'office'], ...lines)];
   expect(targetsOf(sections, event())).toEqual(matches ? ['office'] : []);
 });
 
-test('a target is told once, and not when it is disabled', () => {
+test('notifies each target once and skips disabled targets', () => {
   const rules = ['a', 'b'].map((id) => section('matcher', id, ['target', 'office'], ['target', 'off']));
   const targets = [section('smtp', 'office'), section('smtp', 'off', ['disable', '1'])];
   expect(targetsOf([...targets, ...rules], event())).toEqual(['office']);
@@ -110,7 +110,7 @@ function mailServer(port = 0): Promise<{ server: Server; port: number; heard: st
   );
 }
 
-test('an email waits for a mail server that is away, and has its login', async () => {
+test('queues an email while the mail server is down, then authenticates and delivers it', async () => {
   const first = await mailServer();
   const { port } = first;
   await new Promise((resolve) => first.server.close(resolve));
@@ -146,7 +146,7 @@ test('an email waits for a mail server that is away, and has its login', async (
   expect(await readdir(join(folder, 'outbox'))).toEqual([]);
 });
 
-test('a built-in target that was changed gets its defaults back when it is removed', async () => {
+test('restores the defaults when a modified built-in target is deleted', async () => {
   const [root] = notificationSections(store, 'sendmail');
   expect(root && originOf(root)).toBe('builtin');
   const changed = section('sendmail', 'mail-to-root', ['mailto', 'it@example.com']);

@@ -24,16 +24,19 @@ const read = async (bytes: Buffer) => {
   return found;
 };
 
-it('reads what it has written', async () => {
+it('round-trips data, zero and snapshot records', async () => {
   expect(await read(Buffer.concat([...records.flatMap(bytesOf), endRecord()]))).toEqual(records);
 });
 
-it.each([0, 5, 17])('takes nothing for whole that lacks its last %i bytes and its end', async (missing) => {
-  const bytes = Buffer.concat(records.flatMap(bytesOf));
-  await expect(read(bytes.subarray(0, bytes.length - missing))).rejects.toMatchObject({ code: 'failed' });
-});
+it.each([0, 5, 17])(
+  'rejects an increment that lacks its end record and its last %i bytes',
+  async (missing) => {
+    const bytes = Buffer.concat(records.flatMap(bytesOf));
+    await expect(read(bytes.subarray(0, bytes.length - missing))).rejects.toMatchObject({ code: 'failed' });
+  },
+);
 
-it('comes to the same when it is merged again after an interruption', async () => {
+it('gives the same result when an interrupted merge is repeated', async () => {
   const disk = Buffer.alloc(16, 'x');
   const target = {
     write: async (offset: number, data: Buffer) => void data.copy(disk, offset),

@@ -31,12 +31,12 @@ const store = {
 };
 const [job, disabled] = replicationJobs(store) as [ReplicationJob, ReplicationJob];
 
-it('reads the jobs of Proxmox VE', () => {
+it('parses jobs in Proxmox VE format', () => {
   expect(job).toMatchObject({ id: '100-0', vmid: 100, target: 'pve2', rate: 10, schedule: '*/5' });
   expect(disabled).toMatchObject({ isDisabled: true, schedule: '*/15' });
 });
 
-it('repeats a failed run after longer and longer pauses', () => {
+it('retries a failed run with increasing backoff', () => {
   const minutes = (failures: number) =>
     ((nextSync(job, { ...state, failures }) ?? 0) / 1000 - state.lastTry) / 60;
   expect([0, 1, 2, 3, 4, 9].map(minutes)).toEqual([5, 5, 10, 15, 30, 30]);
@@ -46,13 +46,13 @@ it('repeats a failed run after longer and longer pauses', () => {
   expect(nextSync({ ...disabled, removal: 'full' }, { ...state, failures: 9 })).toBe(0);
 });
 
-it('knows the age of a copy that has all disks', () => {
+it('reports the age of a replica only if it has all disks', () => {
   expect(replicaAge(store, 100, 'pve2', ['local:a'])).toBeGreaterThanOrEqual(60_000);
   expect(replicaAge(store, 100, 'pve2', ['local:a', 'local:b'])).toBeUndefined();
   expect(replicaAge(store, 100, 'pve3', ['local:a'])).toBeUndefined();
 });
 
-it('refuses a copy that is older than the datacenter option allows, unless the guest moves in order', () => {
+it('rejects a replica older than the datacenter limit unless any age is allowed', () => {
   const obstacle = (minutes: number, option?: string, atAnyAge = false) => {
     const aged = { ...state, lastSync: Date.now() / 1000 - minutes * 60 - 1 };
     const own: Record<string, string | undefined> = {
@@ -72,7 +72,7 @@ it('refuses a copy that is older than the datacenter option allows, unless the g
   expect(obstacle(9999, 'secure,max-age=0')).toBe('none');
 });
 
-it('is reversed once, whichever node is faster', async () => {
+it('reverses a job only once when both nodes try to reverse it', async () => {
   const memory = new MemoryStore();
   await memory.commit([], [{ path: 'replication.cfg', text }]);
   const copy = { lastSync: 7, lastTry: 7, volumes: ['local:a'] };

@@ -7,7 +7,7 @@ import { ReplicationScheduler } from './scheduler.ts';
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());
 
-test('a job waits for the end of a backup of its guest', async () => {
+test('postpones a job until the backup of its guest has finished', async () => {
   const store = new MemoryStore();
   const text = 'local: 100-0\n\ttarget pve2\n\tsource pve1\n';
   await store.commit([], [{ path: 'replication.cfg', text }]);

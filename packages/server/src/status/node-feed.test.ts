@@ -29,7 +29,7 @@ function listen() {
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test('a listener gets everything first, then what has changed', async () => {
+test('sends a full snapshot first and then only changes', async () => {
   for (const row of [guest(100), guest(101), guest(200, 'two')]) rows.set(row.id, row);
   const one = listen();
   expect(one.news).toEqual([{ all: true, rows: [guest(100), guest(101)], removed: [], tasks: [] }]);

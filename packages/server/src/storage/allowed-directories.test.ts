@@ -40,8 +40,8 @@ const outcome = (work: Promise<unknown>) =>
 const define = (path: string, dirs?: string, author = 'admin@pve') =>
   outcome(grantStorageFolders(context, storage(path, dirs), author));
 
-describe('storages', () => {
-  it('use folders below the open roots, and those that root@pam has defined', async () => {
+describe('storage paths', () => {
+  it('allows directories under the permitted roots and those approved by root@pam', async () => {
     expect(await define('/mnt/ryokan-none')).toBe('ok');
     expect(await define(join(context.paths.storage, 'sub'))).toBe('ok');
     const own = join(root, 'own');
@@ -53,7 +53,7 @@ describe('storages', () => {
   });
 
   it.each(['admin@pve', 'root@pam'])(
-    'never lead into the state of the node, for %s either',
+    "rejects paths inside the node's state directory for %s",
     async (author) => {
       expect(await define(join(root, 'state/pki'), undefined, author)).toBe('state');
       expect(await define(root, 'snippets=state/pki', author)).toBe('state');
@@ -64,7 +64,7 @@ describe('storages', () => {
     },
   );
 
-  it('are judged again when they are used: a folder may have become a link', async () => {
+  it('rechecks the path on use, in case it has become a symlink', async () => {
     const path = join(context.paths.storage, 'sub');
     expect(await define(path)).toBe('ok');
     await symlink(root, path);
@@ -75,7 +75,7 @@ describe('storages', () => {
     expect(await outcome(demandStorageFolders(context, storage(path)))).toBe('state');
   });
 
-  it('above the state of the node are possible for root@pam; no volume of theirs leads into it', async () => {
+  it('allows root@pam a parent of the state directory but rejects volumes that link into it', async () => {
     expect(await define(root, undefined, 'root@pam')).toBe('ok');
     expect(await isAboveState(context, root)).toBe(true);
     await mkdir(join(root, 'snippets'));
@@ -88,7 +88,7 @@ describe('storages', () => {
 describe('directory mappings and mount points', () => {
   const map = (path: string, author = 'admin@pve') => outcome(grantGuestFolder(context, path, author));
 
-  it('use folders below the open roots that hold no volumes, and those that root@pam has defined', async () => {
+  it('allows non-volume directories under the permitted roots and those approved by root@pam', async () => {
     expect(await map('/srv/ryokan-none')).toBe('ok');
     expect(await map('/etc')).toBe('closed');
     expect(await map(context.paths.storage)).toBe('closed');

@@ -21,7 +21,7 @@ async function put(path: string): Promise<string> {
   return path;
 }
 
-test('what killed processes leave goes', async () => {
+test('removes files and empty image directories left by killed processes', async () => {
   const gone = [
     await put(at('run/firewall/.100.fw.4194305.3.tmp')),
     await put(stagingPath(at('storage/images/100'), '.raw')),
@@ -38,7 +38,7 @@ test('what killed processes leave goes', async () => {
   expect(await sweep()).toEqual([]);
 });
 
-test('what tasks, people and snapshots have stays', async () => {
+test('keeps files that belong to running tasks, users or snapshots', async () => {
   const ofTask = await put(stagingPath(at('storage/images/100'), '.raw'));
   await put(at('storage/images/100/vm-100-disk-0.qcow2'));
   await put(at('storage/images/100/.staging-vm-100-disk-0.qcow2'));

@@ -33,8 +33,8 @@ const ownPaths = () => [
   ['pool', '/mnt/pool'],
 ];
 
-describe('a document with absolute paths', () => {
-  it('of a data folder that was copied leads to the copy', async () => {
+describe('storage.cfg with absolute paths', () => {
+  it('points to the copy after the data directory was copied', async () => {
     await mkdir(join(root, 'original/storage'), { recursive: true });
     await writeFile(join(root, 'original/config.db'), '');
     await write(join(root, 'original/storage'));
@@ -43,7 +43,7 @@ describe('a document with absolute paths', () => {
     expect(store.get('storage.cfg')?.text).toMatch(/^# mine\ndir: local\n\tpath storage\n\tcontent images\n/);
   });
 
-  it('of a data folder that was moved does so too, and its own becomes movable', async () => {
+  it('follows a moved data directory and makes paths in the current one relative', async () => {
     await write(join(root, 'gone/storage'));
     await takeOverPaths(store, paths());
     expect(shown()).toEqual(ownPaths());
@@ -53,7 +53,7 @@ describe('a document with absolute paths', () => {
     expect(store.get('storage.cfg')?.text).not.toContain(root);
   });
 
-  it('that somebody has chosen stays', async () => {
+  it('keeps a custom path unchanged', async () => {
     await mkdir(join(root, 'disks/storage'), { recursive: true });
     await write(join(root, 'disks/storage'));
     const before = store.get('storage.cfg');
@@ -62,7 +62,7 @@ describe('a document with absolute paths', () => {
   });
 });
 
-it('definitions are shown with absolute paths, and stored so that they can move', async () => {
+it('storage definitions are listed with absolute paths and stored with relative paths', async () => {
   const context = { store, paths: paths(), node: 'test1', author: 'root@pam' };
   await mkdir(paths().root, { recursive: true });
   await createDefinition(context, 'dir', 'fast', { path: join(paths().storage, 'fast') });

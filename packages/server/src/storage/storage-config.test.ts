@@ -26,7 +26,7 @@ zfspool: tank
 `;
 
 describe('storage.cfg', () => {
-  it('reads sections, switches and properties nobody knows', () => {
+  it('parses sections, flags and unknown properties', () => {
     const { storages, problems } = parseStorageConfig(text);
     expect(problems).toEqual([]);
     expect(storages.map((one) => [one.type, one.storage])).toEqual([
@@ -46,14 +46,14 @@ describe('storage.cfg', () => {
     expect(contentOf(storages[1]!, ['images'])).toEqual(['images']);
   });
 
-  it('comes back the same after writing', () => {
+  it('round-trips through formatting and parsing', () => {
     const once = formatStorageConfig(parseStorageConfig(text).storages);
     expect(once).toContain('\tsomething-new a b  c\n');
     expect(formatStorageConfig(parseStorageConfig(once).storages)).toBe(once);
     expect(parseStorageConfig(once)).toEqual(parseStorageConfig(text));
   });
 
-  it('keeps the readable storages of a damaged document and refuses to rewrite it', () => {
+  it('keeps the valid storages of a corrupt file and refuses to rewrite it', () => {
     const damaged = `${text}\n!!garbage\n\tpath /x\n\ndir: two\n\tpath /two\n\ndir: local\n\tpath /other\n`;
     const { storages, problems } = parseStorageConfig(damaged);
     expect(storages.map((one) => one.storage)).toEqual(['local', 'tank', 'two']);
@@ -63,13 +63,13 @@ describe('storage.cfg', () => {
     expect(() => parseForChange(damaged)).toThrow(/before it is repaired/);
   });
 
-  it('is not fooled by property names of objects', () => {
+  it('handles property names such as constructor and __proto__ safely', () => {
     const { storages } = parseStorageConfig('dir: xx\n\tpath /x\n\tconstructor 1\n\t__proto__ 1\n');
     expect(storages[0]?.properties.path).toBe('/x');
     expect(storages[0]?.properties.hasOwnProperty).toBeUndefined();
   });
 
-  it('knows of a driver from a package that all nodes see its volumes', () => {
+  it('treats a storage as shared if its third-party driver declares it shared', () => {
     const san = { storage: 'disks', type: 'san', properties: {} };
     expect(isShared(san)).toBe(false);
     const facts = { title: 'SAN', content: [], defaultContent: [], required: [], options: [] };
@@ -79,7 +79,7 @@ describe('storage.cfg', () => {
     expect(isShared(san)).toBe(true);
   });
 
-  it('tells backends apart, whatever the storages on them are called', () => {
+  it('identifies backends independently of the storage name', () => {
     const idOf = (storage: string, type: string, properties: Record<string, string>, node = 'pve1') =>
       backendId({ storage, type, properties }, node);
     const portal = 'san.example.com';
@@ -90,7 +90,7 @@ describe('storage.cfg', () => {
     expect(idOf('one', 'dir', { path: '/srv' }, 'pve2')).not.toBe(local);
   });
 
-  it('gives a new node its local storage', () => {
+  it('defines the local storage by default on a new node', () => {
     const { storages, problems } = parseStorageConfig(defaultStorageConfig({ storage: '/data/storage' }));
     expect(problems).toEqual([]);
     expect(storages).toHaveLength(1);

@@ -63,7 +63,7 @@ beforeEach(async () => {
   });
 });
 
-it('waits for a storage that hangs once, and not for the next answers', async () => {
+it('times out once on a hung storage, then reports it inactive without waiting until it responds', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const questions: (() => void)[] = [];
   const asked = (count: number) => vi.waitFor(() => expect(questions).toHaveLength(count));
@@ -94,7 +94,7 @@ it('waits for a storage that hangs once, and not for the next answers', async ()
   vi.useRealTimers();
 });
 
-it('lets a task wait for space, and tells it so once', async () => {
+it('pauses a task while the storage is nearly full, and logs the pause and the resumption once', async () => {
   const told: string[] = [];
   let isNearlyFull = true;
   const create: DriverFactory = (config) =>
@@ -122,11 +122,11 @@ it('lets a task wait for space, and tells it so once', async () => {
 });
 
 describe('storages of a node', () => {
-  it('are those that are meant for it', () => {
+  it('lists only the storages that are configured for this node', () => {
     expect(manager.configs().map((config) => config.storage)).toEqual(['one', 'off', 'plain', 'strange']);
   });
 
-  it('say why they cannot be used', async () => {
+  it('reports why a storage cannot be used', async () => {
     const refused = async (storage: string) => {
       const error = await manager.driver(storage).catch((one: unknown) => one);
       return [(error as { code: string }).code, (error as Error).message];
@@ -141,7 +141,7 @@ describe('storages of a node', () => {
     expect(await refused('toString')).toEqual(['not-found', "storage 'toString' does not exist"]);
   });
 
-  it('keep their driver until their definition changes', async () => {
+  it('caches a driver until the storage definition changes', async () => {
     const first = await manager.driver('one');
     expect(await manager.driver('one')).toBe(first);
     await Promise.all([manager.driver('plain'), manager.driver('plain'), manager.driver('plain')]);
@@ -156,14 +156,14 @@ describe('storages of a node', () => {
     await expect(manager.driver('plain')).rejects.toThrow(/does not exist/);
   });
 
-  it('are shown as offline when they cannot be reached, and tried again', async () => {
+  it('reports an unreachable storage as inactive and retries its activation', async () => {
     await write('memory: bad\n\tbroken 1\n');
     expect(await manager.summary('bad')).toMatchObject({ active: false, enabled: true, total: 0 });
     await expect(manager.driver('bad')).rejects.toThrow(/no such device/);
     expect(activations).toBe(2);
   });
 
-  it('have a summary also when disabled or foreign', async () => {
+  it('returns a summary for disabled and unsupported storages and for those of other nodes', async () => {
     expect(await manager.summary('one')).toMatchObject({
       active: true,
       enabled: true,
@@ -175,7 +175,7 @@ describe('storages of a node', () => {
     expect(await manager.summary('strange')).toMatchObject({ active: false });
   });
 
-  it('hold only the content that they are allowed', () => {
+  it('rejects content types that the storage does not allow', () => {
     manager.demandContent('one', 'iso');
     expect(() => manager.demandContent('one', 'backup')).toThrow(
       "storage 'one' does not support content type 'backup' (allowed: images, iso)",
@@ -185,14 +185,14 @@ describe('storages of a node', () => {
     expect(() => manager.demandContent('nope', 'iso')).toThrow("storage 'nope' does not exist");
   });
 
-  it('are the default ones before there is a document', async () => {
+  it('falls back to the default storage if storage.cfg does not exist', async () => {
     await store.commit([], [{ path: 'storage.cfg', text: null }]);
     expect(manager.configs()).toMatchObject([{ storage: 'local', properties: { path: '/nowhere/storage' } }]);
   });
 });
 
-describe('volume ids', () => {
-  it('go in and out', async () => {
+describe('volume IDs', () => {
+  it('accepts and returns full volume IDs', async () => {
     const volid = await manager.allocate('one', { vmid: 100, format: 'qcow2', size: MiB });
     expect(volid).toBe('one:100/vm-100-disk-0.qcow2');
     expect(await manager.info(volid)).toMatchObject({ volid, vmid: 100 });
@@ -207,7 +207,7 @@ describe('volume ids', () => {
     await expect(manager.info(`one:${clone}`)).rejects.toThrow(`volume 'one:${clone}' does not exist`);
   });
 
-  it.each(['one:../x', 'nocolon', 'one:', ':x', '/etc/passwd', 'one:iso/..'])('refuse %j', async (volid) => {
+  it.each(['one:../x', 'nocolon', 'one:', ':x', '/etc/passwd', 'one:iso/..'])('rejects %j', async (volid) => {
     await expect(manager.info(volid)).rejects.toMatchObject({ code: 'parameter' });
     await expect(manager.remove(volid)).rejects.toMatchObject({ code: 'parameter' });
     await expect(manager.path(volid)).rejects.toMatchObject({ code: 'parameter' });

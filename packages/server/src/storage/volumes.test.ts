@@ -5,7 +5,7 @@ import { demandNewest, withVolumeRules } from './volumes.ts';
 const mib = 1024 ** 2;
 const config = { storage: 'pool', type: 'memory', properties: {} };
 
-it('gives a pool that is nearly full no new volumes', async () => {
+it('rejects new volumes on a pool that is over its fill limit', async () => {
   const plain = createMemoryDriver(config, { capacity: mib });
   const driver = withVolumeRules('pool', plain, 0.9);
   const base = await driver.makeBase(await driver.allocate({ vmid: 101, format: 'raw', size: 4096 }));
@@ -27,7 +27,7 @@ it('gives a pool that is nearly full no new volumes', async () => {
   expect(await withVolumeRules('pool', driver).isNearlyFull?.()).toBe(true);
 });
 
-it('says which snapshots keep a storage from going back', async () => {
+it('reports the newer snapshots that block a rollback', async () => {
   const driver = createMemoryDriver(config, { capabilities: { rollbackToNewestOnly: true } });
   const volume = await driver.allocate({ vmid: 100, format: 'qcow2', size: mib });
   for (const name of ['one', 'two', 'three']) await driver.snapshotCreate(volume, name);
@@ -35,7 +35,7 @@ it('says which snapshots keep a storage from going back', async () => {
   await demandNewest(driver, volume, 'three');
 });
 
-it('gives a thin pool without space for metadata no new volumes', async () => {
+it('rejects new volumes on a thin pool that is low on metadata space', async () => {
   const plain = createMemoryDriver(config, { capacity: mib });
   let metadata = 0.89;
   const full = Object.assign(plain, {
@@ -49,7 +49,7 @@ it('gives a thin pool without space for metadata no new volumes', async () => {
   expect(await driver.isNearlyFull?.()).toBe(true);
 });
 
-it('lets a thin storage take a disk that is larger than it', async () => {
+it('allows a disk larger than the storage only with thin provisioning', async () => {
   const request = { vmid: 100, format: 'raw', size: 2 * mib } as const;
   const thin = withVolumeRules('pool', createMemoryDriver(config, { capacity: mib }));
   await thin.allocate(request);

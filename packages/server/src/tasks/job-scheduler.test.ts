@@ -40,7 +40,7 @@ describe('scheduled jobs', () => {
   });
   const minutes = (count: number) => vi.advanceTimersByTimeAsync(count * 60_000);
 
-  it('run at their times, with one timer for all and none without a job', async () => {
+  it('run on schedule using a single timer, and need no timer if there are no jobs', async () => {
     expect(vi.getTimerCount()).toBe(0);
     await createJob(store, job('often', '*/20'), 'test');
     await createJob(store, job('noon', '12:00'), 'test');
@@ -62,7 +62,7 @@ describe('scheduled jobs', () => {
     );
   });
 
-  it('do not run for times before they were made or changed', async () => {
+  it('do not run for times before they were created or changed', async () => {
     await createJob(store, job('one', '10:30'), 'test');
     await minutes(10);
     await store.commit([], [{ path: jobsCfg, text: 'test: one\n\tschedule 10:10\n' }]);
@@ -70,7 +70,7 @@ describe('scheduled jobs', () => {
     expect(started).toEqual([]);
   });
 
-  it('run once when two nodes see the same time', async () => {
+  it('run only once when two nodes have the same schedule', async () => {
     const other = begin();
     other.open();
     await createJob(store, job('one', '10:30'), 'test');
@@ -79,7 +79,7 @@ describe('scheduled jobs', () => {
     expect(started).toEqual(['one 10:30']);
   });
 
-  it('end with their removal, and with a schedule that is none', async () => {
+  it('do not run after removal or with an invalid schedule', async () => {
     await createJob(store, job('one', '10:30'), 'test');
     await createJob(store, job('two', 'nonsense'), 'test');
     await removeJob(store, 'test', 'one', 'test');
@@ -90,7 +90,7 @@ describe('scheduled jobs', () => {
 });
 
 describe('a job with repeat-missed', () => {
-  it('runs once at the start when its time has passed while no daemon ran', async () => {
+  it('runs once at startup if it became due while the daemon was down', async () => {
     vi.useFakeTimers({ now: new Date(2026, 10, 21, 10, 5) });
     const store = new MemoryStore();
     const started: string[] = [];

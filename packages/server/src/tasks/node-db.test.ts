@@ -32,7 +32,7 @@ const row = (n: number, more: Partial<TaskRow> = {}): TaskRow => ({
 });
 
 describe('task index', () => {
-  test('running first, then the newest; filters and total', () => {
+  test('lists running tasks first, then the newest, with filters and a total', () => {
     for (let n = 0; n < 5; n++)
       db.insertTask(row(n, { type: n % 2 ? 'qmstop' : 'qmstart', user: n === 4 ? 'b@pve!t' : 'a@pve' }), 'm');
     for (const [n, status] of [
@@ -63,14 +63,14 @@ describe('task index', () => {
     expect(db.list({ limit: 0 }).rows).toHaveLength(4);
   });
 
-  test('the first end stands', () => {
+  test('keeps the first end status of a task', () => {
     db.insertTask(row(1), 'm');
     expect(db.endTask('UPID:n:1', 'OK', 5)).toBe(true);
     expect(db.endTask('UPID:n:1', 'late', 6)).toBe(false);
     expect(db.task('UPID:n:1')).toMatchObject({ status: 'OK', endtime: 5 });
   });
 
-  test('the oldest are forgotten, running ones never', () => {
+  test('trims the oldest finished tasks and keeps running tasks', () => {
     for (let n = 0; n < 10; n++) db.insertTask(row(n), 'm');
     for (let n = 1; n < 10; n++) db.endTask(`UPID:n:${n}`, 'OK', 1);
     expect(db.trim(4)).toHaveLength(5);
@@ -79,7 +79,7 @@ describe('task index', () => {
   });
 });
 
-test('undos run newest first, each once; one that fails does not stop the others', async () => {
+test('runs each undo step once, newest first, and continues after a failure', async () => {
   const ran: string[] = [];
   const table = new UndoTable();
   table.on('note', async ({ text }) => void ran.push(String(text)));
@@ -98,7 +98,7 @@ test('undos run newest first, each once; one that fails does not stop the others
   expect(ran).toEqual(['b', 'a']);
 });
 
-test('an undo whose process is killed while it runs is run again by the next one', async () => {
+test('reruns an undo step whose process was killed while running it', async () => {
   db.addUndo('t', { name: 'remove', args: { volid: 'first' } });
   db.addUndo('t', { name: 'remove', args: { volid: 'second' } });
   const killed = new UndoTable();
@@ -117,7 +117,7 @@ test('an undo whose process is killed while it runs is run again by the next one
 });
 
 describe('locks', () => {
-  test('one at a time, in one process and across handles', async () => {
+  test('allows one holder at a time, within a process and across database handles', async () => {
     const second = new NodeDb(join(folder, 'node.db'));
     const locks = [new NodeLocks(db, () => 'one'), new NodeLocks(second, () => 'two')];
     let inside = 0;
@@ -135,7 +135,7 @@ describe('locks', () => {
     second.close();
   });
 
-  test('waiting ends with the name of the holder', async () => {
+  test('names the holder when waiting times out', async () => {
     const locks = new NodeLocks(db, () => 'UPID:holder');
     await locks.with('x', async () => {
       expect(locks.holder('x')).toBe('UPID:holder');
@@ -146,12 +146,12 @@ describe('locks', () => {
     expect(locks.holder('x')).toBeUndefined();
   });
 
-  test('the lock of a dead process is free', async () => {
+  test('treats the lock of a dead process as free', async () => {
     db.lock('x', { owner: 'dead', pid: process.pid, pstart: (processStat(process.pid)?.startTime ?? 0) - 1 });
     await new NodeLocks(db, () => 'me').with('x', async () => {}, { timeout: 50 });
   });
 
-  test('a failure inside frees it', async () => {
+  test('releases the lock when the callback fails', async () => {
     const locks = new NodeLocks(db, () => 'me');
     await expect(locks.with('x', () => Promise.reject(new Error('inside')))).rejects.toThrow('inside');
     expect(locks.holder('x')).toBeUndefined();

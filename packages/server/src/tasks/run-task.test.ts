@@ -54,7 +54,7 @@ async function logOf(work: (task: TaskContext) => void) {
   return { lines, ids: lines.map((line) => texts.get(line)?.id), told };
 }
 
-test('the log is plain English; messages keep their IDs beside it, output of programs has none', async () => {
+test('writes a plain English log and stores IDs for messages but not for program output', async () => {
   const output = 'two lines\nof a program';
   const { lines, ids, told } = await logOf((task) => {
     task.log(output);
@@ -71,7 +71,7 @@ test('the log is plain English; messages keep their IDs beside it, output of pro
   expect((await taskLogTexts(folder, upid)).size).toBe(0);
 });
 
-test('the error of a task keeps its ID in the task index', async () => {
+test("stores the message ID of a task's error in the task index", async () => {
   const { lines } = await logOf(() => {
     throw new RyokanError('failed', msg('a.broken')`disk '${'d'}' is broken`);
   });

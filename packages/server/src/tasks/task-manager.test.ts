@@ -41,7 +41,7 @@ async function openManager(): Promise<TaskManager> {
   return manager;
 }
 
-test('a task that gets no worker takes back its preparation, newest first, and leaves no row', async () => {
+test('rolls back the preparation in reverse order and records no task if no worker starts', async () => {
   const manager = await openManager();
   const undo = ['claim', 'file'].map((what) => ({ name: 'test', args: { what } }));
   const params = { node: 'n', vmid: 100 };
@@ -51,7 +51,7 @@ test('a task that gets no worker takes back its preparation, newest first, and l
   manager.close();
 });
 
-test('stopping a task of the daemon ends that task, calls its owner, and signals no process', async () => {
+test('stopping an inline task ends it and calls its stop callback without signaling a process', async () => {
   const manager = await openManager();
   let stopped = 0;
   const task = manager.inline('vncproxy', '100', 'root@pam', () => stopped++);
@@ -63,7 +63,7 @@ test('stopping a task of the daemon ends that task, calls its owner, and signals
   manager.close();
 });
 
-test('tasks of a daemon that is gone have ended; its process group is left alone', async () => {
+test('ends the inline tasks of a dead daemon without killing its process group', async () => {
   const first = await openManager();
   const task = first.inline('vncproxy', '100', 'root@pam', () => {});
   // Skip `close` to simulate a killed daemon. The test process plays the process group that must survive.
@@ -72,7 +72,7 @@ test('tasks of a daemon that is gone have ended; its process group is left alone
   second.close();
 });
 
-test('a task whose end cannot be recorded at once ends a little later', async () => {
+test('retries recording the end of a task after a database error', async () => {
   const manager = await openManager();
   const task = manager.inline('vncproxy', '100', 'root@pam', () => {});
   vi.useFakeTimers({ toFake: ['setTimeout'] });

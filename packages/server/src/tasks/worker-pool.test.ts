@@ -45,7 +45,7 @@ async function open(program: string, patience: number): Promise<WorkerPool> {
   return pool;
 }
 
-test('many workers at once are all served, a few starting at a time', async () => {
+test('serves many concurrent requests with a separate worker each', async () => {
   await open(process.execPath, 20_000);
   const workers = await Promise.all(Array.from({ length: 8 }, () => pool.take()));
   expect(new Set(workers.map((one: Worker) => one.pid)).size).toBe(8);
@@ -53,7 +53,7 @@ test('many workers at once are all served, a few starting at a time', async () =
   await expect.poll(() => gone.length, { timeout: 5000 }).toBe(8);
 }, 30_000);
 
-test('a worker whose task has ended takes the next one that waits, and ends when none does', async () => {
+test('reuses a worker for the next waiting task and stops it when no task is left', async () => {
   await open(process.execPath, 20_000);
   const pids = await Promise.all(
     Array.from({ length: 12 }, async () => {
@@ -70,7 +70,7 @@ test('a worker whose task has ended takes the next one that waits, and ends when
 test.each([
   ['ends at once', '/bin/false'],
   ['cannot be started', '/nonexistent'],
-])('a program that %s: the task gets an error, not silence', async (_what, program) => {
+])('rejects the task instead of hanging if the worker program %s', async (_what, program) => {
   await open(program, 300);
   await expect(pool.take()).rejects.toMatchObject({
     code: 'failed',
@@ -78,7 +78,7 @@ test.each([
   });
 });
 
-test('a full disk keeps a log from growing, nothing else', async () => {
+test('the task log writer does not throw on a full disk', async () => {
   const upid = 'UPID:n:00000001:00000001:00000001:t:1:root@pam:';
   const path = taskLogPath(folder, upid);
   await ensureDir(dirname(path));

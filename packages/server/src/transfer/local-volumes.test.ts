@@ -20,7 +20,7 @@ const storage = {
   }),
 };
 
-it('finds what only this node has, the memory of snapshots included', () => {
+it('lists the volumes on local storage, including snapshot memory', () => {
   const found = localVolumes({ storage } as never, parseConfigFile(text, '100.conf'));
   expect(found.map(({ key, kind, inSnapshot }) => `${key} ${kind} ${inSnapshot}`)).toEqual([
     'ide2 cdrom false',

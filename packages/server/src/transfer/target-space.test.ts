@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { targetMustWait } from './target-space.ts';
 import type { Arrival } from './target-task.ts';
 
-it('waits for each storage of the new node, and tells the task once', async () => {
+it('pauses while any target storage is nearly full and logs each state change once', async () => {
   const told: string[] = [];
   const full = new Set<string>();
   const asked: string[] = [];

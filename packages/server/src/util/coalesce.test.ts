@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SharedRuns } from './coalesce.ts';
 
-test('whoever comes while a run is under way shares the next one', async () => {
+test('callers that arrive during a run share the next run', async () => {
   const runs = new SharedRuns<number>();
   let begun = 0;
   const ends: (() => void)[] = [];
@@ -25,7 +25,7 @@ test('whoever comes while a run is under way shares the next one', async () => {
   expect(await late).toBe(4);
 });
 
-test('a run that fails keeps nobody from the next one', async () => {
+test('a failed run does not block the next run', async () => {
   const runs = new SharedRuns<number>();
   const first = runs.run('a', () => Promise.reject(new Error('offline')));
   const second = runs.run('a', async () => 2);

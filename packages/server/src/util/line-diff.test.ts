@@ -8,11 +8,11 @@ test.each([
   ['a\nb\n', 'a\nb\n', []],
   ['name: x\ncores: 1\n', 'cores: 2\nname: x\n', ['+cores: 2', '-cores: 1']],
   ['a\nb\nc\nd', 'b\nd\ne', ['-a', '-c', '+e']],
-])('%j to %j', (before, after, lines) => {
+])('diffs %j against %j', (before, after, lines) => {
   expect(changedLines(before, after)).toEqual(lines);
 });
 
-test('both texts come out of the lines again, and long ones are compared as sets', () => {
+test('keeps added and removed line counts consistent and handles long inputs', () => {
   const text = (lines: readonly number[]) => lines.map((one) => `line ${one}`).join('\n');
   const before = Array.from({ length: 60 }, (_, i) => (i * 7) % 11);
   const after = Array.from({ length: 60 }, (_, i) => (i * 5) % 13);

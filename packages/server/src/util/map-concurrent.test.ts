@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { inLanes } from './map-concurrent.ts';
 
-test('does all of the work, no more at a time than allowed', async () => {
+test('processes every index without exceeding the concurrency limit', async () => {
   const done: number[] = [];
   let [running, most] = [0, 0];
   await inLanes(10, 3, async (index) => {
@@ -15,7 +15,7 @@ test('does all of the work, no more at a time than allowed', async () => {
   expect(most).toBe(3);
 });
 
-test('begins nothing new after a failure, and waits for what is under way', async () => {
+test('starts no new work after a failure and waits for work in progress', async () => {
   const ended: number[] = [];
   const work = async (index: number) => {
     if (index === 1) throw new Error('the second one');

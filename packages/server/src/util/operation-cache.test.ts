@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { forgetLooks, lookUp, withOneLook } from './operation-cache.ts';
 
-it('asks once within an operation, again after a change, and always outside', async () => {
+it('caches within an operation until invalidated, and never outside of one', async () => {
   let asked = 0;
   const ask = () => lookUp('lvs', async () => String(++asked));
   await withOneLook(async () => {

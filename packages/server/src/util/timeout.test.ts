@@ -2,14 +2,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { withTimeLimit } from './timeout.ts';
 
-test('the time runs out, also when memory was cleaned up meanwhile', async () => {
+test('aborts with a TimeoutError when the time limit expires', async () => {
   const limit = withTimeLimit(new AbortController().signal, 50);
   expect(limit.aborted).toBe(false);
   await sleep(100);
   expect(limit.reason).toMatchObject({ name: 'TimeoutError' });
 });
 
-test('the other signal comes first, or came before', () => {
+test("aborts with the source signal's reason, even if it was already aborted", () => {
   const source = new AbortController();
   const limit = withTimeLimit(source.signal, 60_000);
   source.abort('cancelled');

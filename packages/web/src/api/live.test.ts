@@ -21,8 +21,8 @@ const task = (n: number, endtime?: number): Task => ({
   ...(endtime === undefined ? {} : { endtime, status: 'OK' }),
 });
 
-describe('patches of live events', () => {
-  it('change, remove and add resources and keep the order of the rest', () => {
+describe('live event patching', () => {
+  it('updates, removes and adds resources while preserving the order of the rest', () => {
     const next = patchResources(
       [row(100, 'stopped'), row(101, 'running'), row(102, 'running')],
       new Map<string, Resource | { id: string; removed: 1 }>([
@@ -38,7 +38,7 @@ describe('patches of live events', () => {
       [103, 'stopped'],
     ]);
   });
-  it('put running tasks first, then the newest, each once', () => {
+  it('sorts running tasks first, then newest first, without duplicates', () => {
     const next = patchTasks(
       [task(3), task(2, 20), task(1, 10)],
       new Map([task(3, 30), task(1)].map((one) => [one.upid, one])),
@@ -51,8 +51,8 @@ describe('patches of live events', () => {
   });
 });
 
-describe('documents', () => {
-  it('of guests are known by their path', () => {
+describe('guestOfDocument', () => {
+  it('extracts the node and VMID from a guest config path and ignores other paths', () => {
     expect(guestOfDocument('nodes/pve1/qemu-server/100.conf')).toEqual({ node: 'pve1', vmid: 100 });
     expect(guestOfDocument('storage.cfg')).toBeUndefined();
   });

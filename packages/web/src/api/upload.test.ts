@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { speedOf } from './upload.ts';
 
-describe('speedOf', () => {
-  it('looks at the last five seconds only', () => {
+describe('estimateUploadSpeed', () => {
+  it('uses only the samples from the last five seconds', () => {
     const samples = [
       { at: 0, sent: 0 },
       { at: 10_000, sent: 100 },
@@ -11,7 +11,7 @@ describe('speedOf', () => {
     ];
     expect(speedOf(samples, 1100)).toEqual({ speed: 100, left: 5 });
   });
-  it('says nothing before half a second and while nothing moves', () => {
+  it('returns undefined in the first half second and while the upload is stalled', () => {
     expect(speedOf([{ at: 0, sent: 0 }], 10)).toBeUndefined();
     expect(
       speedOf(

@@ -17,19 +17,19 @@ const entries = [
 const titles = (text: string) => findEntries(entries, text).map((one) => one.title);
 
 describe('findEntries', () => {
-  it('needs every word, in title or tags', () => {
+  it('requires every word to match the title or keywords', () => {
     expect(titles('prod db')).toEqual(['101 db']);
     expect(titles('prod nothing')).toEqual([]);
   });
-  it('puts hits at the start first', () => {
+  it('ranks prefix matches first', () => {
     expect(titles('100')).toEqual(['100 web-1', '1000 old-web']);
     expect(titles('web')[0]).toBe('100 web-1');
   });
-  it('keeps the given order and rank without a text', () => {
+  it('sorts by rank, then input order, when the query is empty', () => {
     const ranked = [entry('a'), entry('b', '', 5), entry('c')];
     expect(findEntries(ranked, '').map((one) => one.title)).toEqual(['b', 'a', 'c']);
   });
-  it('answers fast with 10,000 entries and returns at most 50', () => {
+  it('searches 10,000 entries in under 100 ms and returns at most 50', () => {
     const many = Array.from({ length: 10_000 }, (_, i) => entry(`${i} vm-${i}`));
     // Use the fastest of several runs so that a busy machine does not fail the test.
     const times = Array.from({ length: 5 }, () => {

@@ -29,10 +29,10 @@ const options = (rest: Partial<TreeOptions> = {}): TreeOptions => ({
 const labels = (rest?: Partial<TreeOptions>) => treeRows(resources, options(rest)).map((row) => row.label);
 
 describe('treeRows', () => {
-  it('orders nodes by name, guests by number, storages last', () => {
+  it('sorts nodes by name and lists guests by VMID before storages', () => {
     expect(labels()).toEqual(['Datacenter', 'a', '101 mail', '200 db', 'local', 'b', '1000 web']);
   });
-  it('gives level, place and set size for screen readers', () => {
+  it('sets the ARIA level, position and set size of each row', () => {
     const rows = treeRows(resources, options());
     expect(rows.map((row) => `${row.level}:${row.position}/${row.setSize}`)).toEqual([
       '1:1/1',
@@ -44,17 +44,17 @@ describe('treeRows', () => {
       '3:1/1',
     ]);
   });
-  it('hides what is below collapsed rows', () => {
+  it('hides the children of collapsed rows', () => {
     expect(labels({ collapsed: new Set(['node/a']) })).toEqual(['Datacenter', 'a', 'b', '1000 web']);
     expect(labels({ collapsed: new Set(['datacenter']) })).toEqual(['Datacenter']);
   });
-  it('filters by name, number and tag, opens what it finds, and shows all below a node that fits', () => {
+  it('filters by name, VMID and tag, expands matches and keeps all children of a matching node', () => {
     expect(labels({ filter: 'PROD', collapsed: new Set(['node/a']) })).toEqual(['Datacenter', 'a', '200 db']);
     expect(labels({ filter: '1000' })).toEqual(['Datacenter', 'b', '1000 web']);
     expect(labels({ filter: 'nothing' })).toEqual(['Datacenter']);
     expect(labels({ filter: 'b' })).toEqual(['Datacenter', 'a', '200 db', 'b', '1000 web']);
   });
-  it('stays fast with 10,000 guests', () => {
+  it('builds the rows for 10,000 guests in under 200 ms', () => {
     const many = [node('a'), ...Array.from({ length: 10_000 }, (_, i) => vm(20_000 - i, 'a', `vm-${i}`))];
     // Use the fastest of several runs so that a busy machine does not fail the test.
     const times = Array.from({ length: 5 }, () => {
@@ -68,7 +68,7 @@ describe('treeRows', () => {
 
 describe('typeahead', () => {
   const rows = treeRows(resources, options());
-  it('finds by number or name, goes around, and stays when there is none', () => {
+  it('matches by VMID or name, wraps around, and stays on the current row without a match', () => {
     expect(rows[typeahead(rows, 0, 'd')]?.label).toBe('200 db');
     expect(rows[typeahead(rows, 0, '10')]?.label).toBe('101 mail');
     expect(rows[typeahead(rows, 6, 'm')]?.label).toBe('101 mail');

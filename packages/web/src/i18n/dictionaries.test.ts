@@ -45,27 +45,27 @@ function reachedWithout(part: Part): string[] {
 }
 
 describe('dictionaries', () => {
-  it('have the same keys', () => {
+  it('have the same keys in English and Japanese', () => {
     expect(bases(japanese)).toEqual(bases(english));
   });
-  it('have the same placeholders', () => {
+  it('have the same placeholders in English and Japanese', () => {
     const different = Object.entries(japanese).filter(([key, text]) => {
       const other = english[key] ?? english[`${base(key)}_other`] ?? '';
       return placeholders(text).join() !== placeholders(other).join();
     });
     expect(different).toEqual([]);
   });
-  it('have both plural forms in English, one in Japanese', () => {
+  it('have two plural forms in English and one in Japanese', () => {
     const plurals = Object.keys(english).filter((key) => key.endsWith('_other'));
     expect(plurals.filter((key) => !(`${base(key)}_one` in english))).toEqual([]);
     expect(Object.keys(japanese).filter((key) => key.endsWith('_one'))).toEqual([]);
   });
-  it('have no key that nothing uses', () => {
+  it('have no unused keys', () => {
     const quoted = new Set([...sources.values()].join('\n').match(/(?<=')[^'\s]+(?=')/g));
     expect(bases(english).filter((key) => !quoted.has(key))).toEqual([]);
   });
   it.each(['guests', 'apiDocs', 'rights', 'realms', 'cluster'] as const)(
-    'have the part %s loaded wherever a key of it is used',
+    'load the %s part before any code that uses its keys',
     async (part) => {
       const keys = bases(await loadPart('en', part));
       const users = reachedWithout(part);
@@ -76,7 +76,7 @@ describe('dictionaries', () => {
       expect(missing).toEqual([]);
     },
   );
-  it('leave no Japanese text in English, except for names', () => {
+  it('have no untranslated Japanese entries, except for names', () => {
     const same = Object.entries(japanese).filter(
       ([key, text]) => text === english[key] && !/^[A-Z0-9{}:/ .+-]*$/.test(text),
     );

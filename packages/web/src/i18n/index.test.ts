@@ -5,14 +5,14 @@ beforeAll(() => {
   vi.stubGlobal('document', { documentElement: { lang: '' } });
 });
 
-it('stays with the language that was chosen last, however long the other one takes to load', async () => {
+it('keeps the most recently selected language when an earlier one loads more slowly', async () => {
   await switchLanguage('en');
   await Promise.all([switchLanguage('ja'), switchLanguage('en')]);
   expect(currentLanguage()).toBe('en');
   expect(document.documentElement.lang).toBe('en');
 }, 30_000);
 
-it('has the texts of a page that is opened while the language changes', async () => {
+it("loads a page's strings in the new language when it opens during a language switch", async () => {
   await Promise.all([switchLanguage('ja'), loadTexts('account')]);
   expect(currentLanguage()).toBe('ja');
   expect(translateIfKnown('account.print')).toBe('印刷');

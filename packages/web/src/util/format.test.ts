@@ -9,7 +9,7 @@ import {
 } from './format.ts';
 
 describe('sizes', () => {
-  it('have a binary unit and about three digits', () => {
+  it('formats bytes with a binary unit and about three significant digits', () => {
     expect(formatBytes(0, 'en')).toBe('0 B');
     expect(formatBytes(1023, 'en')).toBe('1 KiB');
     expect(formatBytes(1536 * 1024 ** 2, 'en')).toBe('1.5 GiB');
@@ -17,7 +17,7 @@ describe('sizes', () => {
     expect(formatBytes(1024 ** 3 - 1, 'en')).toBe('1 GiB');
     expect(formatRate(2048, 'en')).toBe('2 KiB/s');
   });
-  it('are read as configuration files write them', () => {
+  it('parses sizes in config file syntax', () => {
     expect(parseSize('32G')).toBe(32 * 1024 ** 3);
     expect(parseSize('528K')).toBe(528 * 1024);
     expect(parseSize('1.5M')).toBe(1.5 * 1024 ** 2);
@@ -26,13 +26,13 @@ describe('sizes', () => {
   });
 });
 
-describe('shares and durations', () => {
-  it('show a digit more when small', () => {
+describe('percentages and durations', () => {
+  it('shows one decimal place for small percentages', () => {
     expect(formatPercent(0.004, 'en')).toBe('0.4%');
     expect(formatPercent(0.42, 'en')).toBe('42%');
     expect(formatPercent(0, 'en')).toBe('0%');
   });
-  it('show the two largest units', () => {
+  it('shows the two largest units of a duration', () => {
     expect(formatDuration(3 * 86400 + 4 * 3600 + 59, 'en')).toBe('3d 4h');
     expect(formatDuration(60, 'en')).toBe('1m');
     expect(formatDuration(0, 'en')).toBe('0s');
@@ -41,7 +41,7 @@ describe('shares and durations', () => {
 });
 
 describe('relative times', () => {
-  it('go from seconds to months', () => {
+  it('picks the unit according to the time difference', () => {
     expect(formatRelative(100, 103, 'en')).toBe('now');
     expect(formatRelative(0, 42, 'en')).toBe('40 sec. ago');
     expect(formatRelative(0, 600, 'en')).toBe('10 min. ago');

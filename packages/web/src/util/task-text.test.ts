@@ -9,7 +9,7 @@ beforeAll(() => vi.stubGlobal('document', { documentElement: {} }));
 afterAll(() => vi.unstubAllGlobals());
 
 test.each(['en', 'ja'] as const)(
-  'every task that a method can start has words of its own: %s',
+  'every task type of the API has a translated description: %s',
   async (language) => {
     await switchLanguage(language);
     const types = allMethods().flatMap(({ task }) => (task ? [task.type] : []));

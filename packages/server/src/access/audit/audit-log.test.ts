@@ -55,7 +55,7 @@ const verdict = async () => {
   return { ...rest, problems: problems.map(String) };
 };
 
-it('chains records over files and restarts', async () => {
+it('continues the hash chain across files and restarts', async () => {
   await log.close();
   log = await open(2000);
   for (let i = 0; i < 6; i++) {
@@ -69,7 +69,7 @@ it('chains records over files and restarts', async () => {
   expect(await verdict()).toEqual({ ok: true, records: 60, first: 1, last: 60, problems: [] });
 });
 
-it('answers by every filter, newest first, page by page', async () => {
+it('supports every filter and paginates from newest to oldest', async () => {
   await log.close();
   log = await open(50_000);
   addMany(2000);
@@ -89,7 +89,7 @@ it('answers by every filter, newest first, page by page', async () => {
   expect(await ask({ since: Date.now() - 60_000, until: Date.now() })).toHaveLength(2000);
 });
 
-it('tells of a record that was changed, taken out or put in', async () => {
+it('detects a modified, removed or inserted record', async () => {
   addMany(5);
   await log.flush();
   const text = readFileSync(pathOf(0), 'utf8');
@@ -104,7 +104,7 @@ it('tells of a record that was changed, taken out or put in', async () => {
   expect((await verdict()).ok).toBe(true);
 });
 
-it('tells of an end that was cut off, by the note in the configuration', async () => {
+it('detects a truncated log using the checkpoint in the config store', async () => {
   addMany(5);
   await log.close();
   const lines = readFileSync(pathOf(0), 'utf8').split('\n');
@@ -113,7 +113,7 @@ it('tells of an end that was cut off, by the note in the configuration', async (
   log = await open();
 });
 
-it('tells of a chain that was written anew from the beginning', async () => {
+it('detects a log that was deleted and rewritten from the start', async () => {
   addMany(5);
   await log.close();
   rmSync(pathOf(0));
@@ -125,7 +125,7 @@ it('tells of a chain that was written anew from the beginning', async () => {
   ]);
 });
 
-it('goes on behind a line that a power cut broke off, and says so', async () => {
+it('recovers from a partial last line after a power failure and logs the event', async () => {
   addMany(3);
   await log.close();
   const size = readFileSync(pathOf(0)).length;
@@ -144,7 +144,7 @@ it('goes on behind a line that a power cut broke off, and says so', async () => 
   expect((await verdict()).ok).toBe(false);
 });
 
-it('does not hold up who writes: thousands of records in milliseconds', async () => {
+it('adds thousands of records without blocking the caller', async () => {
   const begin = performance.now();
   addMany(5000);
   const took = performance.now() - begin;

@@ -4,7 +4,7 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { currentKeys, renewSharedKeys } from './cluster-keys.ts';
 
-test('renewed keys are others, and good ones', async () => {
+test('renewSharedKeys replaces the signing key and the secret with new, valid keys', async () => {
   const store = new MemoryStore();
   await store.commit([], [{ path: membersPath, text: '{"name":"test","version":1,"nodes":{}}' }]);
   const keys = async () => {

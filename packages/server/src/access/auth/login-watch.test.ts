@@ -23,7 +23,7 @@ const write = (text: string) => store.commit([], [{ path: userCfg, text }]);
 it.each([
   ['a user', () => `user:ann@pve:1:${inSeconds(90)}::::::\n`],
   ['a token', () => `user:ann@pve:1:0::::::\ntoken:ann@pve!t1:${inSeconds(90)}:1::\n`],
-])('checks logins when %s expires, though no document changes then', async (_, text) => {
+])('rechecks logins when %s expires, even though no document changes', async (_, text) => {
   await write(text());
   await vi.advanceTimersByTimeAsync(0);
   const before = check.mock.calls.length;
@@ -36,7 +36,7 @@ it.each([
   expect(check.mock.calls.length).toBe(early + 1);
 });
 
-it('checks nothing later when nobody expires', async () => {
+it('schedules no check when no account has an expiry date', async () => {
   await write('user:ann@pve:1:0::::::\n');
   await vi.advanceTimersByTimeAsync(0);
   const before = check.mock.calls.length;

@@ -11,7 +11,7 @@ function systemCrypt(password: string, setting: string): string {
 
 // These tests deliberately use the real hashing cost, which can take seconds on a busy machine.
 describe('password hashes', { timeout: 60_000 }, () => {
-  it('are what crypt(3) makes of the same setting', async () => {
+  it('produces the same hash as crypt(3) for the same setting', async () => {
     const hash = await hashPassword('Grüße aus 東京');
     expect(hash).toMatch(/^\$7\$D6\.\.\.\.1\.\.\.\.[./0-9A-Za-z]{22}\$[./0-9A-Za-z]{43}$/);
     expect(systemCrypt('Grüße aus 東京', hash)).toBe(hash);
@@ -19,7 +19,7 @@ describe('password hashes', { timeout: 60_000 }, () => {
     expect(await verifyPassword('Grüsse aus 東京', hash)).toBe(false);
   });
 
-  it('differ for the same password', async () => {
+  it('produces a different hash each time for the same password', async () => {
     expect(await hashPassword('same')).not.toBe(await hashPassword('same'));
   });
 
@@ -33,13 +33,13 @@ describe('password hashes', { timeout: 60_000 }, () => {
     ['sha512-crypt', systemCrypt('pleaseletmein', '$6$saltstring')],
     ['yescrypt', systemCrypt('pleaseletmein', '$y$j9T$abcdefghijklmnop')],
     ['bcrypt', systemCrypt('pleaseletmein', '$2b$05$abcdefghijklmnopqrstuu')],
-  ])('of other origin are verified: %s', async (_, hash) => {
+  ])('verifies a hash created elsewhere: %s', async (_, hash) => {
     expect(await verifyPassword('pleaseletmein', hash)).toBe(true);
     expect(await verifyPassword('pleaseletmeIn', hash)).toBe(false);
     expect(await verifyPassword('', hash)).toBe(false);
   });
 
-  it('takes line ends and colons in a password as they are', async () => {
+  it('handles newlines and colons in a password', async () => {
     const password = 'a:b\nc$d\n';
     const hash = systemCrypt(password, '$5$saltstring');
     expect(await verifyPassword(password, hash)).toBe(true);
@@ -47,7 +47,7 @@ describe('password hashes', { timeout: 60_000 }, () => {
   });
 
   it.each(['', 'x', '*', '!', '!$5$salt$abc', '$5$', '$$', '*0', '$nonsense$x$y', 'plain'])(
-    'match nothing when they are %j',
+    'matches no password against the invalid hash %j',
     async (hash) => {
       expect(await verifyPassword('', hash)).toBe(false);
       expect(await verifyPassword(hash, hash)).toBe(false);
@@ -58,11 +58,11 @@ describe('password hashes', { timeout: 60_000 }, () => {
     ['$7$short$x', 'damaged'],
     ['$7$Z6..../....salt$x', 'unreasonable'],
     ['$7$C6...zzzzzsalt$x', 'unreasonable'],
-  ])('are refused when they are %j', async (hash, problem) => {
+  ])('throws for the hash %j', async (hash, problem) => {
     await expect(verifyPassword('x', hash)).rejects.toThrow(problem);
   });
 
-  it('a NUL never matches: crypt(3) would stop reading there', async () => {
+  it('rejects a password containing NUL, where crypt(3) would truncate it', async () => {
     expect(await verifyPassword('secret\0more', systemCrypt('secret', '$5$saltstring'))).toBe(false);
   });
 });

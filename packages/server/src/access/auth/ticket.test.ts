@@ -22,10 +22,10 @@ function withOtherFirstByte(signature: string): string {
   return bytes.toString('base64');
 }
 
-describe('tickets that ask for a second factor', () => {
+describe('second-factor challenge tickets', () => {
   const asked = { id: 'q', totp: true, recovery: [0, 9] };
 
-  it('can be read by clients, and by this node for five minutes, for this user and generation', () => {
+  it('are readable by clients and valid for five minutes for one user and generation', () => {
     const ticket = tickets.challenge('ann@pve', 0, asked);
     const [, text = ''] = ticket.split(':');
     expect(JSON.parse(decodeURIComponent(text.slice('!tfa!'.length)))).toEqual(asked);
@@ -40,11 +40,11 @@ describe('tickets that ask for a second factor', () => {
 });
 
 describe('login tickets', () => {
-  it('have the form that clients take apart', () => {
+  it('use the format that API clients parse', () => {
     expect(tickets.login(contentOf('ann@pve'))).toMatch(/^PVE:ann@pve:[0-9A-F]{8}::[A-Za-z0-9+/]+=*$/);
   });
 
-  it('hold for two hours, also on other nodes with the same key', () => {
+  it('are valid for two hours, including on other nodes with the same key', () => {
     const ticket = tickets.login(contentOf('ann@pve'));
     const other = new Tickets(keys, () => now);
     now += 120 * minute - 1000;
@@ -55,7 +55,7 @@ describe('login tickets', () => {
     expect(other.readLogin(ticket)).toBeUndefined();
   });
 
-  it('may come from a clock five minutes ahead, not more', () => {
+  it('tolerate at most five minutes of clock skew', () => {
     const ticket = tickets.login(contentOf('ann@pve'));
     now -= 5 * minute;
     expect(tickets.readLogin(ticket)?.user).toBe('ann@pve');
@@ -63,7 +63,7 @@ describe('login tickets', () => {
     expect(tickets.readLogin(ticket)).toBeUndefined();
   });
 
-  it('are refused in every changed form', () => {
+  it('are rejected if tampered with or signed with another key', () => {
     const ticket = tickets.login(contentOf('ann@pve'));
     const [, , time] = ticket.split(':') as [string, string, string];
     const signature = ticket.split('::')[1] as string;
@@ -87,16 +87,16 @@ describe('login tickets', () => {
     expect(tickets.readLogin(ticket)?.user).toBe('ann@pve');
   });
 
-  it('say their session and generation', () => {
+  it('carry their session ID and generation', () => {
     expect(tickets.readLogin(tickets.login(contentOf('ann@pve')))).toMatchObject(contentOf('ann@pve'));
   });
 
-  it('cannot be made for a token or another purpose', () => {
+  it('cannot be a console ticket or belong to an API token', () => {
     expect(tickets.readLogin(tickets.console('ann@pve', '/vms/100', 5900))).toBeUndefined();
     expect(tickets.readLogin(tickets.login(contentOf('ann@pve!token')))).toBeUndefined();
   });
 
-  it('stay right while more come than are remembered', () => {
+  it('still validate after many other tickets have been cached', () => {
     const first = tickets.login(contentOf('first@pve'));
     expect(tickets.readLogin(first)?.user).toBe('first@pve');
     for (let i = 0; i < 300; i++)
@@ -106,7 +106,7 @@ describe('login tickets', () => {
 });
 
 describe('CSRF tokens', () => {
-  it('fit their user for two hours', () => {
+  it('are valid for two hours and only for their user', () => {
     const token = tickets.csrf('ann@pve');
     expect(token).toMatch(/^[0-9A-F]{8}:[A-Za-z0-9+/]{43}=$/);
     expect(tickets.csrfFits(token, 'ann@pve')).toBe(true);
@@ -116,13 +116,13 @@ describe('CSRF tokens', () => {
   });
 
   it.each(['', ':', '00000000:', 'x'.repeat(60), `FFFFFFFF:${'A'.repeat(43)}=`])(
-    '%j fits nobody',
+    'are rejected if invalid: %j',
     (token) => {
       expect(tickets.csrfFits(token, 'ann@pve')).toBe(false);
     },
   );
 
-  it('cannot be moved to another time', () => {
+  it('are rejected if the timestamp is replaced', () => {
     const token = tickets.csrf('ann@pve');
     now += minute;
     const time = tickets.csrf('ann@pve').slice(0, 8);
@@ -134,21 +134,21 @@ describe('console tickets', () => {
   const fits = (ticket: string, user = 'ann@pve', path = '/vms/100', port = 5900, consume = true) =>
     tickets.consoleFits(ticket, user, path, port, consume);
 
-  it('open one console once', () => {
+  it('can be used only once', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
     expect(ticket).toMatch(/^PVEVNC:[0-9A-F]{8}::[A-Za-z0-9+/]+=*$/);
     expect(fits(ticket)).toBe(true);
     expect(fits(ticket)).toBe(false);
   });
 
-  it('two of the same second are two', () => {
+  it('are distinct when issued in the same second', () => {
     const [one, two] = [1, 2].map(() => tickets.console('ann@pve', '/vms/100', 5900)) as [string, string];
     expect(one).not.toBe(two);
     expect(fits(one)).toBe(true);
     expect(fits(two)).toBe(true);
   });
 
-  it('fit nobody else, no other guest and no other port, and a refusal does not use them up', () => {
+  it('are rejected for another user, guest or port without being consumed', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
     expect(fits(ticket, 'bob@pve')).toBe(false);
     expect(fits(ticket, 'ann@pve', '/vms/101')).toBe(false);
@@ -157,7 +157,7 @@ describe('console tickets', () => {
     expect(fits(ticket)).toBe(true);
   });
 
-  it('end after 30 seconds', () => {
+  it('expire after 30 seconds', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
     now += 29_000;
     expect(fits(ticket, 'ann@pve', '/vms/100', 5900, false)).toBe(true);
@@ -165,14 +165,14 @@ describe('console tickets', () => {
     expect(fits(ticket)).toBe(false);
   });
 
-  it('cannot be used twice by writing the same bytes in another way', () => {
+  it('cannot be replayed with different base64 padding', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
     expect(fits(ticket)).toBe(true);
     for (const tail of ['=', '==', 'A', '/']) expect(fits(ticket + tail), tail).toBe(false);
     expect(fits(ticket.replace(/=+$/, ''))).toBe(false);
   });
 
-  it('no part runs into the next', () => {
+  it('are rejected if a digit is shifted between path and port', () => {
     const ticket = tickets.console('ann@pve', '/vms/1005', 900);
     expect(fits(ticket, 'ann@pve', '/vms/100', 5900)).toBe(false);
   });

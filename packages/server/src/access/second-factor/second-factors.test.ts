@@ -69,7 +69,7 @@ const refusedFor = (reason: RegExp) => ({
 });
 
 describe('TOTP', () => {
-  it('is asked for after the password, and the answer makes the login', async () => {
+  it('asks for a code after the password and completes the login with it', async () => {
     await addTotp();
     const first = await firstStep();
     expect(first).toMatchObject({ username: user, NeedTFA: 1 });
@@ -81,7 +81,7 @@ describe('TOTP', () => {
     expect(access.authenticate({ ticket: login.ticket }, false).user).toBe(user);
   });
 
-  it('takes the codes one step around, each once, and one question once', async () => {
+  it('accepts codes within one time step, but each code and each challenge only once', async () => {
     await addTotp();
     const { ticket } = await firstStep();
     await secondStep(`totp:${codeAt(now - 30_000)}`, ticket);
@@ -98,14 +98,14 @@ describe('TOTP', () => {
     await expect(secondStep(`totp:${codeAt(now - 90_000)}`)).rejects.toMatchObject(refusedFor(/wrong code/));
   });
 
-  it('lets one of two logins with the same code in', async () => {
+  it('accepts only one of two concurrent logins with the same code', async () => {
     await addTotp();
     const answer = `totp:${codeAt(now)}`;
     const ends = await Promise.allSettled([secondStep(answer), secondStep(answer)]);
     expect(ends.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
   });
 
-  it('is locked after several wrong codes, until a recovery key is used', async () => {
+  it('locks after repeated wrong codes until a recovery key is used', async () => {
     await addTotp();
     const [key = '', second = ''] = await access.factors.addRecovery(user, user);
     for (let i = 0; i < totpLimit; i++) await expect(secondStep(`totp:${wrongCode()}`)).rejects.toThrow();
@@ -117,7 +117,7 @@ describe('TOTP', () => {
     await secondStep(`recovery:${second.toUpperCase()}`);
   });
 
-  it('is unlocked by an administrator', async () => {
+  it('lets an administrator unlock it', async () => {
     await addTotp();
     expect(await access.factors.unlock(user, 'root@pam')).toBe(false);
     for (let i = 0; i < totpLimit; i++) await expect(secondStep(`totp:${wrongCode()}`)).rejects.toThrow();
@@ -125,7 +125,7 @@ describe('TOTP', () => {
     await secondStep(`totp:${codeAt(now)}`);
   });
 
-  it('can come together with the password, as older clients send it', async () => {
+  it('accepts the code together with the password, as older clients send it', async () => {
     await addTotp();
     const login = await access.login({ username: user, password, otp: codeAt(now) }, client);
     expect(login.NeedTFA).toBeUndefined();
@@ -139,21 +139,21 @@ describe('TOTP', () => {
     ['otpauth://totp/x?secret=JBSWY3DP', /at least 10 bytes/],
     ['otpauth://totp/x?secret=JBSWY3DPEHPK3PXPJBSWY3DP&digits=4', /6 to 8 digits/],
     ['https://example.org/', /otpauth URI/],
-  ])('refuses %s as a key', async (given, reason) => {
+  ])('rejects %s as a key', async (given, reason) => {
     await expect(access.factors.addTotp(user, given, '123456', '', user)).rejects.toMatchObject({
       errors: { totp: expect.stringMatching(reason) },
     });
   });
 
-  it('is not added without a present code', async () => {
+  it('does not add a key without a valid current code', async () => {
     await expect(access.factors.addTotp(user, uri, wrongCode(), '', user)).rejects.toThrow();
     expect(store.get(tfaCfg)).toBeUndefined();
     expect((await firstStep()).NeedTFA).toBeUndefined();
   });
 });
 
-describe('the document', () => {
-  it('has the shape of Proxmox VE, and user.cfg points to it', async () => {
+describe('priv/tfa.cfg', () => {
+  it('uses the Proxmox VE format and sets the marker in user.cfg', async () => {
     await addTotp();
     await access.factors.addRecovery(user, user);
     const { users } = JSON.parse(store.get(tfaCfg)?.text ?? '');
@@ -173,7 +173,7 @@ describe('the document', () => {
     expect(readUserConfig(store).users.get(user)?.keys).toBe('x');
   });
 
-  it('keeps what it does not know, and takes keys that were never used', async () => {
+  it('preserves unknown fields and accepts TOTP keys that were never used', async () => {
     const yubico = [{ id: 'y', description: 'old', created: 1, entry: 'abc' }];
     const totp = [{ id: 't', description: 'phone', created: 1, entry: uri }];
     const known = { users: { [user]: { totp, yubico } }, webauthn: { rp: 'x' } };
@@ -187,18 +187,18 @@ describe('the document', () => {
     await expect(secondStep('yubico:whatever')).rejects.toMatchObject(refusedFor(/not supported/));
   });
 
-  it('lets nobody in when it is damaged', async () => {
+  it('rejects logins when the file is corrupt', async () => {
     await store.commit([], [{ path: tfaCfg, text: '{"users":' }]);
     await expect(firstStep()).rejects.toThrow(/priv\/tfa\.cfg is damaged.*command line/);
   });
 
-  it('loses the factors of a removed user', async () => {
+  it('deletes the factors of a removed user', async () => {
     await addTotp();
     await removeUser(store, user, 'root@pam');
     expect(store.get(tfaCfg)?.text ?? '').toBe('');
   });
 
-  it('asks for nothing when all factors are off or gone', async () => {
+  it('requires no second factor when all factors are disabled or removed', async () => {
     await addTotp();
     const id = readTfaConfig(store).users[user]?.totp?.[0]?.id ?? '';
     await access.factors.change(user, id, { enable: false }, user);
@@ -210,7 +210,7 @@ describe('the document', () => {
     expect(readUserConfig(store).users.get(user)?.keys).toBe('');
   });
 
-  it('refuses a user who should have factors and has none', async () => {
+  it('rejects a user who is marked as having factors but has none', async () => {
     await changeUser(store, user, { keys: 'x' }, 'root@pam');
     await expect(firstStep()).rejects.toMatchObject(refusedFor(/priv\/tfa\.cfg has none/));
   });
@@ -225,7 +225,7 @@ describe('sessions', () => {
     }
   };
 
-  it('end with the password, also for tickets that were renewed', { timeout: 60_000 }, async () => {
+  it('revokes original and renewed tickets when the password changes', { timeout: 60_000 }, async () => {
     const first = await firstStep();
     const renewed = await access.login({ username: user, password: first.ticket }, client);
     expect([first, renewed].map(({ ticket }) => isIn(ticket))).toEqual([true, true]);
@@ -237,7 +237,7 @@ describe('sessions', () => {
     );
   });
 
-  it('do not come back with a user who was disabled or removed for a while', async () => {
+  it('keeps old tickets invalid after the user is re-enabled or recreated', async () => {
     const { ticket } = await firstStep();
     await changeUser(store, user, { enable: false }, 'root@pam');
     await changeUser(store, user, { enable: true }, 'root@pam');
@@ -253,14 +253,14 @@ describe('sessions', () => {
     expect(isIn((await firstStep()).ticket)).toBe(true);
   });
 
-  it('end one by one', async () => {
+  it('ends one session without affecting the others', async () => {
     const [one, other] = [await firstStep(), await firstStep()];
     const { session = '' } = access.authenticate({ ticket: one.ticket }, false);
     await access.sessions.end(session, user);
     expect([one, other].map(({ ticket }) => isIn(ticket))).toEqual([false, true]);
   });
 
-  it('are listed with address, agent and second factor, also after a restart', async () => {
+  it('lists sessions with address, user agent and second factor, even after a restart', async () => {
     const options = { store, paths, log: createLogger('test', 'silent'), clock: () => now };
     const sessionFile = join(folder, 'sessions.db');
     const first = createAccessService({ ...options, sessionFile });

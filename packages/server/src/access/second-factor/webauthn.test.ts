@@ -71,8 +71,8 @@ const keys: readonly (readonly [string, unknown, KeyObject, string | null])[] = 
   ],
 ];
 
-describe('a security key from Proxmox VE', () => {
-  it.each(keys)('%s is accepted', async (_, cred, privateKey, hash) => {
+describe('security keys registered in Proxmox VE', () => {
+  it.each(keys)('accepts a key %s', async (_, cred, privateKey, hash) => {
     const challenge = randomBytes(32).toString('base64url');
     const factors: UserFactors = {
       webauthn: [{ id: 'f', description: 'mine', created: 1, entry: { cred_id: id, cred, counter: 3 } }],
@@ -85,7 +85,7 @@ describe('a security key from Proxmox VE', () => {
     ).toBeUndefined();
   });
 
-  it('is found by its id, also when that stands there as numbers or with padding', async () => {
+  it('finds a key whose ID is stored as a number array or padded base64', async () => {
     const [, cred, privateKey] = keys[0] ?? [];
     const challenge = randomBytes(32).toString('base64url');
     for (const written of [numbers(id), Buffer.from(numbers(id)).toString('base64')]) {
@@ -97,11 +97,14 @@ describe('a security key from Proxmox VE', () => {
   });
 });
 
-it.each(keys.filter(([name]) => !name.includes('7')))('a new key is stored as one %s', (_, cred) => {
-  expect(storedKey(coseKey(cred))).toEqual(cred);
-});
+it.each(keys.filter(([name]) => !name.includes('7')))(
+  'round-trips a stored key %s through COSE',
+  (_, cred) => {
+    expect(storedKey(coseKey(cred))).toEqual(cred);
+  },
+);
 
-it('a key of an unknown kind is kept as it came', () => {
+it('stores a key of an unknown type as raw COSE', () => {
   const cose = isoCBOR.encode(
     new Map<number, number | Uint8Array<ArrayBuffer>>([
       [1, 9],

@@ -7,7 +7,7 @@ const asked = (port: BridgePort) => {
   return paths.map((path) => path.replace('/sdn/zones/localnetwork/', ''));
 };
 
-test('the right to each VLAN that a network device reaches', () => {
+test('checks the permission for every VLAN that a network device can reach', () => {
   expect(asked({})).toEqual([]);
   expect(asked({ bridge: 'vmbr0' })).toEqual(['vmbr0']);
   expect(asked({ bridge: 'vmbr0', tag: 5 })).toEqual(['vmbr0/5']);

@@ -23,14 +23,14 @@ const storage = {
   },
 } as unknown as StorageManager;
 
-test('a number under which a guest has left disks is not the next free one', async () => {
+test('skips a VMID with leftover disks when picking the next free one', async () => {
   const store = new MemoryStore();
   expect(await unusedVmid({ store, storage })).toBe(101);
   await store.commit([], [{ path: 'vmlist/101', text: 'qemu pve1\n' }]);
   expect(await unusedVmid({ store, storage })).toBe(102);
 });
 
-test('only who could have these disks anyway makes a guest of that number', async () => {
+test('allows a VMID with leftover disks only for callers who can already access them', async () => {
   const outcome = (rights: Readonly<Record<string, readonly Privilege[]>>, vmid = 100) => {
     const can = (path: string, privs: readonly Privilege[]) =>
       privs.every((priv) => rights[path]?.includes(priv));

@@ -62,7 +62,7 @@ function marked(...numbers: readonly number[]): [number, Buffer][] {
   });
 }
 
-test('partitions of the old kind, logical ones by their chain', async () => {
+test('finds primary MBR partitions and follows the chain of logical partitions', async () => {
   const sectors = new Map([
     [0, table([0x83, 2048, 100], [0x05, 4096, 9000], [0x83, 10 ** 9, 5])],
     [4096, table([0x83, 8, 200], [0x05, 1000, 500])],
@@ -76,7 +76,7 @@ test('partitions of the old kind, logical ones by their chain', async () => {
   ]);
 });
 
-test('partitions of a GPT, and a disk without any', async () => {
+test('finds GPT partitions and returns the whole disk if there is no partition table', async () => {
   const header = Buffer.alloc(sector);
   header.write('EFI PART');
   header.writeBigUInt64LE(2n, 72);
@@ -142,7 +142,7 @@ contents = "Text Format Volume Group"
 version = 1
 `;
 
-test('linear logical volumes are found by the metadata', () => {
+test('finds linear logical volumes in LVM metadata', () => {
   expect(parseMetadata(metadata)).toMatchObject({ pve: { extent_size: 8192, seqno: 5 }, version: 1 });
   const id = 'Pv00000000000000000000000000000001'.padEnd(32, '0').slice(0, 32);
   const own = metadata.replace('Pv0000-0000-0000-0000-0000-0000-000001', `${id.slice(0, 6)}-${id.slice(6)}`);
@@ -159,7 +159,7 @@ test('linear logical volumes are found by the metadata', () => {
   expect(volumesIn(own, id, 20 * mib)).toEqual([]);
 });
 
-test('slices are one disk', async () => {
+test('reads several slices as a single contiguous disk', async () => {
   const data = Buffer.from('0123456789');
   const disk: ServedDisk = {
     size: 10,
@@ -177,7 +177,7 @@ test('slices are one disk', async () => {
   ]);
 });
 
-test('what 7-Zip, tar and GRUB say of files, wherever the node is', () => {
+test("parses 7-Zip, tar and GRUB listings regardless of the node's time zone", () => {
   vi.stubEnv('TZ', 'Asia/Tokyo');
   const text = `Path = etc
 Folder = +

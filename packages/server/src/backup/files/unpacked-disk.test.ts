@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(run, { recursive: true }));
 
-it('removes what is no longer used, and nothing that a task is writing', async () => {
+it('removes unused images but keeps those that a task is still writing', async () => {
   const folder = join(run, 'unpacked');
   await mkdir(folder, { recursive: true });
   const now = Date.now();
@@ -30,7 +30,7 @@ it('removes what is no longer used, and nothing that a task is writing', async (
   expect((await readdir(folder)).sort()).toEqual(['.staging-1', 'new']);
 });
 
-it('says what to do about a disk that is not unpacked', async () => {
+it('rejects with instructions when the disk has not been unpacked', async () => {
   const archive = join(run, 'vzdump-qemu-100-2026_12_01-01_00_00.vma');
   await writeFile(archive, '');
   await expect(withUnpackedDisk(run, archive, 'drive-scsi0', async () => {})).rejects.toMatchObject({
@@ -76,7 +76,7 @@ async function writeArchive(path: string): Promise<void> {
   await writeFile(path, Buffer.concat(parts));
 }
 
-it('unpacks one disk, without its holes', async () => {
+it('unpacks a single disk into a sparse image', async () => {
   const own = join(run, 'whole');
   const archive = join(run, 'vzdump-qemu-101-2026_12_01-01_00_00.vma');
   await writeArchive(archive);
@@ -90,7 +90,7 @@ it('unpacks one disk, without its holes', async () => {
   await expect(unpackDisk(own, archive, 'drive-scsi7', taskOf([]))).rejects.toThrow(/drive-scsi7/);
 });
 
-it('takes no part of a damaged archive for the disk', async () => {
+it('does not use a partial image when the archive is truncated', async () => {
   const own = join(run, 'damaged');
   const archive = join(run, 'vzdump-qemu-102-2026_12_01-01_00_00.vma');
   await writeArchive(archive);
@@ -101,7 +101,7 @@ it('takes no part of a damaged archive for the disk', async () => {
   expect(left.map((name) => join(own, 'unpacked', name))).toEqual(undone);
 });
 
-it('leaves off in the middle when its task is stopped, and begins anew after that', async () => {
+it('aborts when its task is stopped and starts over on the next attempt', async () => {
   const own = join(run, 'stopped');
   const archive = join(run, 'vzdump-qemu-103-2026_12_01-01_00_00.vma');
   await writeArchive(archive);

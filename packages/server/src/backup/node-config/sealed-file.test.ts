@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { newRecoveryKey, publicKeyOf, sealFile, unsealFile } from './sealed-file.ts';
 
-test('a sealed file opens with its key alone', async () => {
+test('decrypts a sealed file only with its own key and detects corruption', async () => {
   const folder = await mkdtemp('/tmp/ryokan-sealed-');
   const at = (name: string) => join(folder, name);
   try {

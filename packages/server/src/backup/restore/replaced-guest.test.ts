@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { sortReplaced } from './replaced-guest.ts';
 
-test('replaced disks go when their time is over, and never once somebody has used them again', () => {
+test('expires replaced disks on schedule and ignores those that are no longer listed as unused', () => {
   const replaced = ['a', 'b', 'c'].map((name, place) => ({
     volume: `local:100/${name}`,
     until: 1000 * (place + 1),

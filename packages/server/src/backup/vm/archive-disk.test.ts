@@ -41,6 +41,6 @@ it.each([
   ['data 0+128, zero 128+192, data 320+64', [zero(60), data(8), zero(10), zero(260), data(46)]],
   ['data 0+64, zero 64+64', [data(60), zero(68)]],
   ['zero 0+64, data 64+64, zero 128+36', [zero(70), data(2), zero(92)]],
-])('reads %s', async (expected, extents) => {
+])('yields the cluster-aligned ranges %s', async (expected, extents) => {
   expect(await ranges(extents)).toBe(expected);
 });

@@ -6,7 +6,7 @@ const disks = [
   { key: 'efidisk0', device: 'drive-efidisk0', storage: '', format: '' },
 ];
 
-it('keeps notes and options, and nothing of the moment', () => {
+it('keeps the description and options but omits the lock, snapshot parent and unused disks', () => {
   const properties = {
     description: 'first\n100 %: #1',
     memory: '512',
@@ -23,7 +23,7 @@ it('keeps notes and options, and nothing of the moment', () => {
   expect(configFromBackup(text)).toEqual({ properties: kept, disks, problems: [] });
 });
 
-it('reads the configuration of another node with lines that it does not know', () => {
+it('parses a config from another node and reports its invalid lines', () => {
   const text =
     '#my%20vm\nbootdisk: scsi0\nodd line\n#qmdump#map:virtio1:drive-virtio1:ceph:raw:\n[old]\nmemory: 1\n';
   expect(configFromBackup(text)).toEqual({

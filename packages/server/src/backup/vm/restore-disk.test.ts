@@ -45,7 +45,7 @@ async function restore(fill: (target: RestoredDisk) => Promise<void>): Promise<B
   return readFile(filename);
 }
 
-test('from a datastore', async () => {
+test('restores a disk from a datastore', async () => {
   const datastore = new FolderDatastore(join(folder, 'store'), { isTarget: true });
   const backup = await datastore.begin({ type: 'vm', vmid: 100, time: 1_800_000_000 });
   await backup.addBlob('qemu-server.conf', Buffer.from('name: one\n'));
@@ -66,7 +66,7 @@ test('from a datastore', async () => {
   expect(restored.equals(disk)).toBe(true);
 });
 
-test('from the pieces of an archive', async () => {
+test('restores a disk from the small pieces of an archive', async () => {
   const piece = Buffer.alloc(64 * 1024);
   const restored = await restore(async (image) => {
     for (let offset = 0; offset < size; offset += piece.length) {

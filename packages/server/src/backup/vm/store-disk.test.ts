@@ -25,7 +25,7 @@ const sink = { reuse: async () => false, insert: async (_digest: string, data: B
 const signal = new AbortController().signal;
 const limit = new RateLimit(undefined);
 
-test.each([1, 3])('%i workers read so many parts at the same time', async (workers) => {
+test.each([1, 3])('limits concurrent reads to %i with that many workers', async (workers) => {
   let [now, most] = [0, 0];
   const disk = {
     size,
@@ -45,7 +45,7 @@ test.each([1, 3])('%i workers read so many parts at the same time', async (worke
   expect(most).toBe(workers * 1024 ** 2);
 });
 
-test('has what was there at the moment, and is read again only where the guest has written', async () => {
+test('stores the point-in-time content and rereads only the chunks that the guest has written since', async () => {
   const folder = await mkdtemp('/tmp/ryokan-store-disk-');
   try {
     const moment = filled(1, 2, 0, 4);

@@ -179,7 +179,7 @@ function* chunksOf(bytes: Buffer): Generator<Buffer> {
 }
 
 describe('VMA archives', () => {
-  it('gives back every disk and file', async () => {
+  it('round-trips every disk and file', async () => {
     const disks = [disk(130, 513), disk(1, 0), disk(0, 4096)];
     const bytes = await archive(disks);
     expect((await restore(bytes)).map((one, index) => one.equals(disks[index] as Buffer))).toEqual([
@@ -191,7 +191,7 @@ describe('VMA archives', () => {
     expect(header).toMatchObject({ created: 1_700_000_000, files });
   });
 
-  it('of Proxmox VE are read', async () => {
+  it('reads an archive in the layout that Proxmox VE writes', async () => {
     const disks = [disk(130, 513), disk(70, 0)];
     const bytes = foreignArchive(disks);
     expect((await restore(bytes)).map((one, index) => one.equals(disks[index] as Buffer))).toEqual([
@@ -201,7 +201,7 @@ describe('VMA archives', () => {
     expect((await readVmaHeader(new ByteReader(Readable.from([bytes])))).files).toEqual(files);
   });
 
-  it('are as Proxmox VE reads them', async () => {
+  it('writes an archive that passes the checks of the Proxmox VE reader', async () => {
     const disks = [disk(130, 513), disk(70, 0)];
     const found = readAsOthers(await archive(disks));
     expect(found.files).toEqual(['qemu-server.conf\0', 'memory: 512\n']);
@@ -212,11 +212,11 @@ describe('VMA archives', () => {
     ]);
   });
 
-  it('stores no zeros', async () => {
+  it('does not store all-zero clusters', async () => {
     expect((await archive([Buffer.alloc(100 * clusterSize)])).length).toBeLessThan(20_000);
   });
 
-  it('says that an archive is cut off or damaged, wherever that is', async () => {
+  it('reports a truncated or corrupt archive with the byte offset', async () => {
     const bytes = await archive([disk(70, 100)]);
     for (const length of [0, 100, 12_288, 13_000, 14_000, bytes.length - 1, bytes.length - 4096])
       await expect(restore(bytes.subarray(0, length))).rejects.toThrow(/damaged at byte \d+/);
@@ -227,7 +227,7 @@ describe('VMA archives', () => {
     }
   });
 
-  it('refuses an archive in which a part of a disk is missing', async () => {
+  it('rejects an archive in which part of a disk is missing', async () => {
     const parts: Buffer[] = [];
     const devices = [{ name: 'drive-scsi0', size: 3 * clusterSize }];
     const writer = await VmaWriter.begin({ files, devices }, 0, async (part) => {

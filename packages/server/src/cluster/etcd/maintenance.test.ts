@@ -26,7 +26,7 @@ function member(n: number, state: Partial<MemberState> = {}): MemberHealth {
 }
 const empty = { size: 200 * mebibyte, used: 50 * mebibyte };
 
-test('a file that is mostly empty is defragmented, the leader last, by the node that leads', () => {
+test("the leader's node defragments mostly empty databases, and its own last", () => {
   const members = [member(1, empty), member(2), member(3, empty)];
   expect(nextStep(members, 'pve1')).toMatchObject({ kind: 'defragment', member: { name: 'pve3' } });
   expect(nextStep([member(1, empty), member(2), member(3)], 'pve1')).toMatchObject({
@@ -42,11 +42,11 @@ test.each<[string, MemberHealth]>([
   ['is far behind', member(2, { applied: 100 })],
   ['follows another leader', member(2, { leader: '3' })],
   ['is damaged', member(2, { alarms: ['CORRUPT'] })],
-])('nothing is touched while a member %s', (_what, other) => {
+])('does no maintenance while a member %s', (_what, other) => {
   expect(nextStep([member(1, empty), other, member(3, empty)], 'pve1')).toBeUndefined();
 });
 
-test('a full database comes before everything else', () => {
+test('handles a NOSPACE alarm before routine defragmentation', () => {
   const members = [member(1), member(2, { alarms: ['NOSPACE'] }), member(3, empty)];
   const step = nextStep(members, 'pve1');
   expect(step?.kind === 'make room' && step.members.map(({ name }) => name)).toEqual([
@@ -56,7 +56,7 @@ test('a full database comes before everything else', () => {
   ]);
 });
 
-test('members are those of cluster.json, and others that the store knows', () => {
+test('memberAddresses lists the nodes in cluster.json plus other known endpoints', () => {
   const node = (id: number) => ({
     id,
     address: `10.0.0.${id}`,

@@ -11,7 +11,7 @@ etcd_disk_wal_fsync_duration_seconds_sum 0.4
 etcd_server_quota_backend_bytes 2.147483648e+09
 `;
 
-test('quota and percentiles are read from the metrics page', () => {
+test('reads the quota and fsync percentiles from the metrics page', () => {
   const { fsync, quota } = readMetrics(page([90, 99, 100, 100]));
   expect(quota).toBe(2 * 1024 ** 3);
   expect(upTo(fsync, 0.9)).toBe(0.001);
@@ -19,7 +19,7 @@ test('quota and percentiles are read from the metrics page', () => {
   expect(upTo(fsync, 1)).toBe(8.192);
 });
 
-test('only what came since the last look counts', () => {
+test('counts only the events since the previous sample', () => {
   const before = readMetrics(page([1000, 1000, 1000, 1000])).fsync;
   const now = readMetrics(page([1000, 1001, 1010, 1010])).fsync;
   expect(upTo(now, 0.99)).toBe(0.001);
@@ -27,7 +27,7 @@ test('only what came since the last look counts', () => {
   expect(upTo(since(before, before), 0.99)).toBeUndefined();
 });
 
-test('a member that has started anew counts from zero, and what is beyond all limits is at least the last', () => {
+test('handles a counter reset and reports the last finite limit for the +Inf bucket', () => {
   const before = readMetrics(page([1000, 1000, 1000, 1000])).fsync;
   const now = readMetrics(page([0, 0, 0, 3])).fsync;
   expect(upTo(since(now, before), 0.99)).toBe(8.192);

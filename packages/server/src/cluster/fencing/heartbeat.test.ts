@@ -123,11 +123,11 @@ async function seconds(count: number): Promise<void> {
 }
 const fenced = () => [...etcd.data.keys()].filter((key) => key.includes('/fence/'));
 
-test('the silence limit covers the deadline of the guard, the watchdog and a margin', () => {
+test('the silence limit is the guard deadline plus the watchdog timeout plus a margin', () => {
   expect(limit).toBe(16);
 });
 
-test('a silent node is fenced after the limit, not before, and takes part again without its guests', async () => {
+test('fences a silent node only after the limit and lets it rejoin once its guests are gone', async () => {
   const [one, two] = nodes;
   two.heartbeat.guard('100 101');
   await seconds(5);
@@ -151,7 +151,7 @@ test('a silent node is fenced after the limit, not before, and takes part again 
   expect(one.sight.guarded('pve2').has(100)).toBe(true);
 });
 
-test('a node that is heard, but no longer hears, is fenced soon after its guard has given up', async () => {
+test("fences a node that gets no responses soon after its guard's deadline", async () => {
   const [, two] = nodes;
   await seconds(5);
   two.isDeaf = true;
@@ -164,7 +164,7 @@ test('a node that is heard, but no longer hears, is fenced soon after its guard 
   expect(time).toBeGreaterThanOrEqual(two.lastSent + limit * 1000);
 });
 
-test('heartbeats that are heard after the guard has given up delay the fence no further', async () => {
+test("heartbeats that arrive after the guard's deadline do not delay fencing", async () => {
   const [, two] = nodes;
   await seconds(5);
   two.isDeaf = true;
@@ -175,7 +175,7 @@ test('heartbeats that are heard after the guard has given up delay the fence no 
   expect(fenced()).toEqual([keys.fence('pve2')]);
 });
 
-test('after a failure of the whole cluster nobody is fenced', async () => {
+test('fences no node after a cluster-wide outage', async () => {
   await seconds(5);
   for (const node of nodes) node.isCut = true;
   await seconds(60);
@@ -184,7 +184,7 @@ test('after a failure of the whole cluster nobody is fenced', async () => {
   expect(fenced()).toEqual([]);
 });
 
-test('a heartbeat that an election has delayed counts from when it was sent', async () => {
+test('counts a heartbeat delayed by an election from its send time', async () => {
   const [one, two] = nodes;
   await seconds(5);
   etcd.watchers.clear();
@@ -199,7 +199,7 @@ test('a heartbeat that an election has delayed counts from when it was sent', as
   expect(counted).toBeLessThan(sent + 100);
 });
 
-test('no answer lets a guard count from a later moment than the others do', async () => {
+test('a guard never counts from a later time than its peers, even when responses are lost', async () => {
   const [one, two] = nodes;
   for (let round = 0; round < 300; round++) {
     // An arbitrary but deterministic pattern of lost responses.
@@ -211,7 +211,7 @@ test('no answer lets a guard count from a later moment than the others do', asyn
   expect(fenced()).toEqual([]);
 });
 
-test('a watch that hangs neither fences a living node nor delays the fence of a dead one', async () => {
+test('a stuck watch neither fences a live node nor delays fencing a dead one', async () => {
   const [one, two, three] = nodes;
   await seconds(2);
   etcd.watchers.clear();
@@ -223,7 +223,7 @@ test('a watch that hangs neither fences a living node nor delays the fence of a 
   expect(fenced()).toEqual([keys.fence('pve2')]);
 });
 
-test('a node that leaves in order can be replaced at once; one that leaves its guests running cannot', async () => {
+test('a node that ends as fenced can be replaced at once, but one that ends as open cannot', async () => {
   const [one, two, three] = nodes;
   two.heartbeat.guard('100');
   three.heartbeat.guard('100');
@@ -237,7 +237,7 @@ test('a node that leaves in order can be replaced at once; one that leaves its g
   expect(one.sight.guarded('pve3').size).toBe(0);
 });
 
-test('the last word needs an answer', async () => {
+test('end fails and heartbeats continue when etcd does not respond', async () => {
   const [one] = nodes;
   await seconds(1);
   one.isCut = true;

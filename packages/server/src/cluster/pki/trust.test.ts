@@ -29,7 +29,7 @@ const member = (id: number, authority: string) => ({
   authority,
 });
 
-describe('who trusts whom', () => {
+describe('cluster trust', () => {
   const store = new MemoryStore();
   const members = () => readMembers(store) as Members;
   let authorities: string[] = [];
@@ -45,7 +45,7 @@ describe('who trusts whom', () => {
     await store.commit([], [{ path: membersPath, text }]);
   });
 
-  it('members trust each other, and nobody else', async () => {
+  it("trusts every member's CA and validates a certificate only against its own CA", async () => {
     const trusted = trustedAuthorities(store, members());
     expect(authorities.every((one) => trusted.includes(one))).toBe(true);
     const { cert } = clusterFiles(two);
@@ -54,13 +54,13 @@ describe('who trusts whom', () => {
     await expect(verify(clusterFiles(one).authority)).rejects.toThrow();
   });
 
-  it('tells who does not know the present members yet', async () => {
+  it('lists the members that have not reported the current set of CAs', async () => {
     expect(notUpToDate(store, members())).toEqual(['one', 'two']);
     await reportTrust(store, 'one', trustedAuthorities(store, members()), false);
     expect(notUpToDate(store, members())).toEqual(['two']);
   });
 
-  it('a removed member is trusted no more, and the others have to learn it', async () => {
+  it('stops trusting a removed member and marks the others as outdated', async () => {
     await reportTrust(store, 'two', trustedAuthorities(store, members()), false);
     const text = membersText(markLeaving(members(), 'two', 'removed'));
     await store.commit([], [{ path: membersPath, text }]);
@@ -71,7 +71,7 @@ describe('who trusts whom', () => {
     expect(Object.keys(members().removed ?? {})).toEqual(['two']);
   });
 
-  it('a new address renews the certificate and keeps key and authority', async () => {
+  it('renews the certificate for a new address, keeping the key and CA', async () => {
     const before = readIdentity(one);
     await refreshCertificate(one, 'one', ['192.0.2.1', '2001:db8::7']);
     expect(readIdentity(one)).toEqual(before);
@@ -86,7 +86,7 @@ describe('who trusts whom', () => {
     expect(stdout).toContain('2001:DB8');
   });
 
-  it('one member at a time starts anew', async () => {
+  it('grants the restart lock to one member at a time', async () => {
     const [first, second] = [new RestartTurn(store, 'one'), new RestartTurn(store, 'two')];
     expect(await first.take()).toBe(true);
     expect(await second.take()).toBe(false);
@@ -97,7 +97,7 @@ describe('who trusts whom', () => {
     expect(await first.take()).toBe(true);
   });
 
-  it('several join tokens are valid, up to five', async () => {
+  it('keeps only the five newest join tokens valid', async () => {
     const tokens: string[] = [];
     for (let count = 0; count < 6; count++) tokens.push(await makeJoinToken(store));
     for (const token of tokens.slice(1)) expect(() => demandJoinToken(store, token)).not.toThrow();

@@ -43,7 +43,7 @@ const shown = (pass: string, more: Partial<ShownPass> = {}): ShownPass => ({
   ...more,
 });
 
-test('a pass names the caller, once, for one call to one node', () => {
+test('a token identifies the caller and is valid once, for one request to one node', () => {
   const pass = one.issue('two', holder, 'GET', url);
   for (const other of [
     shown(pass, { method: 'POST' }),
@@ -60,14 +60,14 @@ test('a pass names the caller, once, for one call to one node', () => {
   expect(() => two.accept(shown(pass))).toThrow('not authorized');
 });
 
-test('a node of the first release with clusters shows no certificate', () => {
+test('accepts a token without a client certificate from a node of the first cluster release', () => {
   const other = new Passes(store, paths, 'older');
   const pass = other.issue('two', holder, 'GET', url);
   expect(() => two.accept(shown(pass, { certificate: 'CC:DD' }))).toThrow('not authorized');
   expect(two.accept(shown(pass, { certificate: undefined }))).toEqual(holder);
 });
 
-test('a pass that is too old is refused, but an upload may take hours', () => {
+test('rejects an expired token but lets an upload complete hours later', () => {
   vi.useFakeTimers();
   const old = one.issue('two', holder, 'GET', url);
   const upload = one.issue('two', holder, 'GET', url);
@@ -78,7 +78,7 @@ test('a pass that is too old is refused, but an upload may take hours', () => {
   expect(() => two.accept(shown(upload, { upload: 'commit' }))).toThrow('not authorized');
 });
 
-test('a long URL does not make a long pass', () => {
+test('keeps the token short for a long URL', () => {
   const long = `${url}?text=${'x'.repeat(12_000)}`;
   const pass = one.issue('two', holder, 'GET', long);
   expect(pass.length).toBeLessThan(1000);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { messageReader } from './node-stream.ts';
 
-test('messages are read whole, however they are cut', () => {
+test('parses messages regardless of chunk boundaries', () => {
   const text = 'event: hello\ndata: {}\n\n: alive\n\ndata: {"rows":[1,2]}\n\nevent: log\ndata: "x"\n\n';
   const expected = [
     ['hello', '{}'],

@@ -20,7 +20,7 @@ storeConformance('sqlite', async () => {
   };
 });
 
-describe('sqlite: file', () => {
+describe('SQLite database file', () => {
   let folder: string;
   let file: string;
 
@@ -31,7 +31,7 @@ describe('sqlite: file', () => {
 
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  test('of a newer version is left alone', async () => {
+  test('rejects a file written by a newer version', async () => {
     await openSqliteStore(file).close();
     const database = openSqlite(file);
     database.exec("UPDATE meta SET value = '2' WHERE key = 'schema'");
@@ -41,20 +41,20 @@ describe('sqlite: file', () => {
     );
   });
 
-  test('that holds other tables is left alone', () => {
+  test('rejects a database with unrelated tables', () => {
     const database = openSqlite(file);
     database.exec('CREATE TABLE photos (name TEXT)');
     database.close();
     expect(() => openSqliteStore(file)).toThrow('not a configuration store');
   });
 
-  test('that is no database, or cannot be made, is named', () => {
+  test('reports a file that is not a database or cannot be created', () => {
     writeFileSync(file, 'no database\n'.repeat(500));
     expect(() => openSqliteStore(file)).toThrow(`'${file}' is not a SQLite database`);
     expect(() => openSqliteStore(join(folder, 'none', 'config.db'))).toThrow('Cannot open');
   });
 
-  test('locked by somebody for too long makes commits fail, in time, while reads go on', async () => {
+  test('times out commits while another process holds the lock, but still serves reads', async () => {
     const store = openSqliteStore(file, { timeout: 60 });
     const revision = await put(store, 'a', '1');
     const other = openSqlite(file);
@@ -70,7 +70,7 @@ describe('sqlite: file', () => {
     other.close();
   });
 
-  test('a commit that waits for a lock does not keep the process from working', async () => {
+  test('does not block the event loop while a commit waits for the lock', async () => {
     const store = openSqliteStore(file);
     const other = openSqlite(file);
     other.exec('BEGIN IMMEDIATE');

@@ -12,7 +12,7 @@ const press = (keys: readonly number[], key: number, applicationCursor = false) 
 const { controlLeft, altLeft, shiftLeft } = keysym;
 const [up, home, f1, f5, f12, remove, keypad7] = [0xff52, 0xff50, 0xffbe, 0xffc2, 0xffc9, 0xffff, 0xffb7];
 
-test('characters, alone and with Control and Alt', () => {
+test('encodes characters with no modifier, with Control and with Alt', () => {
   expect(press([], 0x41)).toBe('A');
   expect(press([], 0xe9)).toBe('é');
   expect(press([], 0x01003042)).toBe('あ');
@@ -25,7 +25,7 @@ test('characters, alone and with Control and Alt', () => {
   expect(press([altLeft], 0x2e)).toBe('\x1b.');
 });
 
-test('a modifier that was let go counts no more', () => {
+test('stops applying a modifier once it is released', () => {
   const keyboard = new Keyboard();
   keyboard.press(controlLeft, true, false);
   keyboard.press(controlLeft, false, false);
@@ -46,17 +46,17 @@ test.each([
   [[shiftLeft], keysym.tab, '\x1b[Z'],
   [[], keysym.backspace, '\x7f'],
   [[altLeft], keysym.return, '\x1b\r'],
-])('held %j, key %i: %j', (held, key, sent) => {
+])('with modifiers %j held, key %i sends %j', (held, key, sent) => {
   expect(press(held, key)).toBe(sent);
 });
 
-test('cursor keys in the mode of editors', () => {
+test('encodes cursor keys in application cursor mode', () => {
   expect(press([], up, true)).toBe('\x1bOA');
   expect(press([shiftLeft], up, true)).toBe('\x1b[1;2A');
   expect(press([], f5, true)).toBe('\x1b[15~');
 });
 
-test('keys that a terminal does not know send nothing', () => {
+test('sends nothing for keys that have no terminal sequence', () => {
   for (const key of [0xffe5, 0xff7f, 0xffeb, 0, 0xffffffff, 0x0110ffff + 1])
     expect(press([], key)).toBeUndefined();
 });
@@ -73,7 +73,7 @@ async function novncLookup(): Promise<(code: number) => number> {
   return table.default.lookup;
 }
 
-test('every character comes back from the keysym that noVNC sends for it', async () => {
+test('maps every keysym that noVNC sends back to the original character', async () => {
   const lookup = await novncLookup();
   // Skip two inconsistent entries in the noVNC table, which lists ǒ and ≅ under the code points of
   // neighboring characters.

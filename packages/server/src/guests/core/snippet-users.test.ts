@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(root, { recursive: true }));
 
-test('guests that use a snippet: as hook script or cloud-init data, in a snapshot, by another storage', async () => {
+test('finds guests that use a snippet as hookscript or cicustom, also in snapshots or via another storage', async () => {
   const paths = dataPaths(root);
   const store = new MemoryStore();
   const same = `dir: same\n\tpath ${root}/storage/part\n\tcontent-dirs snippets=own\n`;

@@ -42,7 +42,7 @@ beforeEach(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test('without a quorum a guest starts that only this node can run', async () => {
+test('starts a guest without quorum if no other node can run it', async () => {
   await start();
   // HA and replication entries of other guests must not match.
   await write('ha/resources.cfg', 'vm: 1000\n\tstate started\n');
@@ -58,10 +58,13 @@ test.each([
     'scsi0: local:100/a.raw\nscsi1: common:100/b.raw\n',
     "'common' is shared",
   ],
-])('what %s says makes a person confirm the start', async (path, text, risk) => {
-  await write(path, text);
-  await expect(start()).rejects.toThrow(risk);
-  await start(true);
-  setQuorum(true);
-  await start();
-});
+])(
+  'requires confirmation to start without quorum if %s lets another node run the guest',
+  async (path, text, risk) => {
+    await write(path, text);
+    await expect(start()).rejects.toThrow(risk);
+    await start(true);
+    setQuorum(true);
+    await start();
+  },
+);

@@ -57,7 +57,7 @@ function readCase(name: string): LxcConfig {
 }
 
 describe.each(names)('%s', (name) => {
-  it('becomes the text that LXC gets', () => {
+  it('generates the LXC config in the golden file', () => {
     const config = readCase(name);
     const text = lxcText(config, exampleHost(config));
     const file = join(folder, `${name}.lxc`);
@@ -66,7 +66,7 @@ describe.each(names)('%s', (name) => {
   });
 });
 
-it('limits of control groups of version 1 have other names and another sum', () => {
+it('uses cgroup v1 file names and a combined memory+swap limit on a v1 host', () => {
   const config = readCase('privileged');
   const lines = lxcText(config, exampleHost(config, 1)).split('\n');
   expect(
@@ -82,19 +82,19 @@ it('limits of control groups of version 1 have other names and another sum', () 
   ]);
 });
 
-it('with AppArmor LXC makes the profile, and itself mounts what nesting needs', () => {
+it('uses a generated AppArmor profile and leaves the nesting mounts to LXC', () => {
   const config = readCase('nested');
   const text = lxcText(config, { ...exampleHost(config), apparmor: true });
   expect(text).toContain('lxc.apparmor.profile = generated\nlxc.apparmor.allow_nesting = 1\n');
   expect(text).not.toContain('dev/.lxc');
 });
 
-it('a value cannot bring a line of its own', () => {
+it('rejects a value that contains a line break', () => {
   const config = { ...readCase('small'), hostname: 'a\nlxc.hook.start = /bin/evil' };
   expect(() => lxcText(config, exampleHost(readCase('small')))).toThrow('line break');
 });
 
-it('raw lines keep their order and come back as they were', () => {
+it('round-trips raw lxc lines in their original order', () => {
   const text = readFileSync(join(folder, 'nested.conf'), 'utf8');
   expect(serializeConfigFile(parseConfigFile(text, 'nested'))).toBe(text);
 });
@@ -103,7 +103,7 @@ it.each([
   [{ unprivileged: true }, [{ container: 0, host: 100_000, count: 65_536 }]],
   [{}, []],
   [{ unprivileged: true, lxc: 'lxc.idmap: b 0 300000 10' }, [{ container: 0, host: 300_000, count: 10 }]],
-])('ids of %j', (config, ranges) => {
+])('computes the ID ranges for %j', (config, ranges) => {
   expect(idRanges(config)).toEqual(ranges);
 });
 
@@ -111,7 +111,7 @@ describe('raw lxc.idmap lines', () => {
   const lxc = 'lxc.idmap: u 0 300000 10\nlxc.idmap: g 0 400000 20';
   const ids = idRanges({ lxc });
 
-  it('make a container unprivileged by themselves', () => {
+  it('make a container unprivileged without the unprivileged key', () => {
     expect(isUnprivileged({ lxc })).toBe(true);
     expect(isUnprivileged({ lxc: 'lxc.mount.auto: cgroup' })).toBe(false);
     expect(isUnprivileged({ unprivileged: '1' })).toBe(true);
@@ -119,7 +119,7 @@ describe('raw lxc.idmap lines', () => {
     expect(text).not.toContain('lxc.cap.drop');
   });
 
-  it('may map users and groups differently', () => {
+  it('can map users and groups to different ranges', () => {
     expect([hostId(ids, 3, 'user'), hostId(ids, 3, 'group')]).toEqual([300_003, 400_003]);
     expect([hostId(ids, 15, 'user'), hostId(ids, 15, 'group')]).toEqual([undefined, 400_015]);
     expect(rootOwner(ids)).toEqual({ uid: 300_000, gid: 400_000 });
@@ -137,6 +137,6 @@ it.each([
   [1, 101, '1'],
   [2, 101, '2,3'],
   [3, 101, '0,1,3'],
-])('%s cores of guest %i', (cores, vmid, cpus) => {
+])('chooses the cpuset for %s cores of guest %i', (cores, vmid, cpus) => {
   expect(chosenCpus(cores, vmid, 4)).toBe(cpus);
 });

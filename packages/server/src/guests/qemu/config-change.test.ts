@@ -22,8 +22,8 @@ const file = (text: string): GuestConfigFile => parseConfigFile(text, 'test.conf
 const disk = 'local:100/vm-100-disk-0.qcow2,size=1G';
 const other = 'local:100/vm-100-disk-1.qcow2,size=1G';
 
-describe('changeOf', () => {
-  test('takes configuration keys as text, and the cdrom short form', () => {
+describe('parseVmConfigChange', () => {
+  test('converts config values to strings and expands the cdrom shorthand', () => {
     const result = changeOf({
       node: 'n',
       vmid: 100,
@@ -42,7 +42,7 @@ describe('changeOf', () => {
     });
   });
 
-  test('refuses what only the guest would notice', () => {
+  test('validates ipconfig and sshkeys values and converts SSH2-format keys', () => {
     const problem = (params: Record<string, string>) => {
       try {
         return changeOf(params).set;
@@ -64,14 +64,14 @@ describe('changeOf', () => {
     });
   });
 
-  test('refuses unknown keys and setting and removing at once', () => {
+  test('rejects unknown keys, and a key that is both set and deleted', () => {
     expect(() => changeOf({ delete: 'nonsense' })).toThrow("unknown option 'nonsense'");
     expect(() => changeOf({ cores: 2, delete: 'cores' })).toThrow(/in the same call/);
   });
 });
 
 describe('mergeChange on a stopped guest', () => {
-  test('sets and removes at once', () => {
+  test('applies updates and deletions immediately', () => {
     const result = mergeChange(
       file('cores: 1\nmemory: 512\n'),
       change({ set: { cores: '4' }, delete: ['memory'] }),
@@ -81,7 +81,7 @@ describe('mergeChange on a stopped guest', () => {
     expect(result.pending).toEqual({ properties: {}, delete: {} });
   });
 
-  test('a removed disk stays as unused, unless its volume goes too', () => {
+  test('keeps a removed disk as unused unless force is set', () => {
     const before = newConfigFile({ scsi0: disk });
     expect(mergeChange(before, change({ delete: ['scsi0'] }), false).properties).toEqual({
       unused0: 'local:100/vm-100-disk-0.qcow2',
@@ -89,7 +89,7 @@ describe('mergeChange on a stopped guest', () => {
     expect(mergeChange(before, change({ delete: ['scsi0'], force: true }), false).properties).toEqual({});
   });
 
-  test('a replaced disk stays as unused; new options of the same volume do not', () => {
+  test('marks a replaced disk as unused, but not a disk whose options changed', () => {
     const before = newConfigFile({ scsi0: disk, unused0: 'local:100/vm-100-disk-9.qcow2' });
     const replaced = mergeChange(before, change({ set: { scsi0: other } }), false).properties;
     expect(replaced).toMatchObject({ scsi0: other, unused1: 'local:100/vm-100-disk-0.qcow2' });
@@ -98,7 +98,7 @@ describe('mergeChange on a stopped guest', () => {
     ).not.toHaveProperty('unused1');
   });
 
-  test('a disk moved to another bus is not unused', () => {
+  test('does not mark a disk as unused when it moves to another bus', () => {
     const moved = mergeChange(
       newConfigFile({ scsi0: disk }),
       change({ set: { virtio0: disk }, delete: ['scsi0'] }),
@@ -108,7 +108,7 @@ describe('mergeChange on a stopped guest', () => {
     expect(droppedVolumes({ scsi0: disk }, moved.properties)).toEqual([]);
   });
 
-  test('an unused disk that is attached is no longer unused: removing that entry would remove the disk', () => {
+  test('drops the unused entry of an attached disk, so that deleting the entry cannot destroy the disk', () => {
     const unused = newConfigFile({ unused0: 'local:100/vm-100-disk-0.qcow2' });
     expect(mergeChange(unused, change({ set: { scsi1: disk } }), false).properties).toEqual({ scsi1: disk });
     const waiting = mergeChange(unused, change({ set: { scsi1: disk } }), true);
@@ -117,7 +117,7 @@ describe('mergeChange on a stopped guest', () => {
     expect(namesAnywhere(mergeChange(waiting, change({ delete: ['unused0'] }), true), volid)).toBe(true);
   });
 
-  test('CD-ROM drives leave nothing behind', () => {
+  test('creates no unused entry for a removed CD-ROM drive', () => {
     expect(
       mergeChange(newConfigFile({ ide2: 'local:iso/a.iso,media=cdrom' }), change({ delete: ['ide2'] }), false)
         .properties,
@@ -128,7 +128,7 @@ describe('mergeChange on a stopped guest', () => {
 describe('mergeChange on a running guest', () => {
   const before = newConfigFile({ cores: '1', name: 'a', scsi0: disk });
 
-  test('hardware waits, names hold at once', () => {
+  test('defers hardware changes and applies a name change immediately', () => {
     const after = mergeChange(before, change({ set: { cores: '4', name: 'b' }, delete: ['scsi0'] }), true);
     expect(after.properties).toEqual({ cores: '1', name: 'b', scsi0: disk });
     expect(after.pending).toEqual({ properties: { cores: '4' }, delete: { scsi0: { force: false } } });
@@ -145,7 +145,7 @@ describe('mergeChange on a running guest', () => {
     });
   });
 
-  test('revert, and setting back to the present value, drop what waits', () => {
+  test('drops a pending change when it is reverted or set back to the current value', () => {
     const waiting = mergeChange(before, change({ set: { cores: '4' }, delete: ['scsi0'] }), true);
     expect(mergeChange(waiting, change({ revert: ['cores', 'scsi0'] }), true).pending).toEqual({
       properties: {},
@@ -155,24 +155,24 @@ describe('mergeChange on a running guest', () => {
   });
 });
 
-describe('a new disk that waits for the next start', () => {
+describe('a pending new disk', () => {
   const waiting = mergeChange(newConfigFile({ cores: '1' }), change({ set: { scsi1: disk } }), true);
 
   test.each([
     ['reverted', change({ revert: ['scsi1'] })],
     ['removed', change({ delete: ['scsi1'] })],
     ['replaced', change({ set: { scsi1: other } })],
-  ])('stays as unused when it is %s', (_what, next) => {
+  ])('is kept as unused when it is %s', (_what, next) => {
     expect(mergeChange(waiting, next, true).properties.unused0).toBe('local:100/vm-100-disk-0.qcow2');
   });
 
-  test('is the same one when only its options change', () => {
+  test('is not marked as unused when only its options change', () => {
     const after = mergeChange(waiting, change({ set: { scsi1: `${disk},discard=on` } }), true);
     expect(after.properties).toEqual({ cores: '1' });
   });
 });
 
-test('droppedVolumes names what no key holds any more', () => {
+test('droppedVolumes returns the volumes that no key references anymore', () => {
   expect(
     droppedVolumes(
       { scsi0: disk, scsi1: other, ide2: 'local:iso/a.iso,media=cdrom' },

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { configValueText } from '../core/config/config-values.ts';
 import { fieldsOf, optionOf, readQemuConfig, requireQemuConfig } from './config.ts';
 
-it('readQemuConfig types what fits and reports the rest', () => {
+it('readQemuConfig converts valid values and reports invalid and unknown keys', () => {
   const reading = readQemuConfig({
     cores: '4',
     onboot: '1',
@@ -31,7 +31,7 @@ it('readQemuConfig types what fits and reports the rest', () => {
   expect(reading.unknown).toEqual(['future-key', 'toString']);
 });
 
-it('readQemuConfig takes the older key cdrom as ide2', () => {
+it('readQemuConfig maps the legacy cdrom key to ide2', () => {
   expect(readQemuConfig({ cdrom: 'local:iso/a.iso' }).config).toEqual({
     ide2: 'local:iso/a.iso,media=cdrom',
   });
@@ -41,20 +41,20 @@ it('readQemuConfig takes the older key cdrom as ide2', () => {
   });
 });
 
-it('requireQemuConfig names the guest and every wrong value', () => {
+it('requireQemuConfig reports the VMID and every invalid value', () => {
   expect(() => requireQemuConfig({ cores: '0', bios: 'x' }, 105)).toThrowError(
     /^The configuration of VM 105 has invalid values: cores: .*minimum value of 1; bios: value 'x' does not/,
   );
 });
 
-it('optionOf names key and text of a value that slipped through', () => {
+it('optionOf reports the key and text of an invalid value', () => {
   expect(optionOf({}, 'numa0', numaFields)).toBeUndefined();
   expect(() => optionOf({ numa0: 'memory=5' }, 'numa0', numaFields)).toThrowError(
     /^invalid value 'numa0: memory=5': .*cpus: property is missing/s,
   );
 });
 
-it('small helpers', () => {
+it('configValueText formats values and fieldsOf finds property string schemas', () => {
   expect([true, false, 5, 0.5, 'x'].map(configValueText)).toEqual(['1', '0', '5', '0.5', 'x']);
   expect(fieldsOf('net5')?.properties).toHaveProperty('bridge');
   expect(fieldsOf('cores')).toBeUndefined();

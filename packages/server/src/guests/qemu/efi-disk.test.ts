@@ -30,8 +30,8 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-describe('the type of a new EFI disk', () => {
-  it('stays as it is where the firmware is there', () => {
+describe('firmware type of a new EFI disk', () => {
+  it('is unchanged if the matching firmware is installed', () => {
     for (const drive of [{ file: 'local:1' }, { file: 'local:1', efitype: '2m' }]) {
       expect(fittingEfiDrive(drive, at('debian12'))).toBe(drive);
     }
@@ -39,11 +39,11 @@ describe('the type of a new EFI disk', () => {
     expect(fittingEfiDrive(drive, at('debian13'))).toBe(drive);
   });
 
-  it('is 4m when none was asked for and there is no other', () => {
+  it('defaults to 4m if no type is given and the 2m firmware is missing', () => {
     expect(fittingEfiDrive({ file: 'local:1' }, at('debian13'))).toEqual({ file: 'local:1', efitype: '4m' });
   });
 
-  it('is refused when this machine cannot have it', () => {
+  it('is rejected if the matching firmware is not installed', () => {
     expect(() => fittingEfiDrive({ file: 'local:1', efitype: '2m' }, at('debian13'))).toThrow('efitype=4m');
     expect(() => fittingEfiDrive({ file: 'local:1' }, at('bare'))).toThrow(
       "install the Debian package 'ovmf'",
@@ -51,7 +51,7 @@ describe('the type of a new EFI disk', () => {
   });
 });
 
-it('a guest from Debian 12 with firmware of 2 MB does not start on Debian 13, and the error says why', () => {
+it('rejects starting a VM with 2 MB firmware on Debian 13 and explains why', () => {
   const config = { bios: 'ovmf', efidisk0: 'local:100/vm-100-disk-1.qcow2,size=128K' } as const;
   expect(() => demandFirmware(config, at('debian12'))).not.toThrow();
   expect(() => demandFirmware(config, at('debian13'))).toThrow('Debian 13 has dropped it');

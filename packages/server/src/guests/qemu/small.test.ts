@@ -14,38 +14,38 @@ describe('startup order', () => {
     ['3', { order: 3, up: 0, down: undefined }],
     [undefined, { order: Number.MAX_SAFE_INTEGER, up: 0, down: undefined }],
     ['up=5', { order: Number.MAX_SAFE_INTEGER, up: 5, down: undefined }],
-  ])('%s', (text, wanted) => expect(parseStartup(text)).toEqual(wanted));
+  ])('parses %s', (text, wanted) => expect(parseStartup(text)).toEqual(wanted));
 });
 
-describe('sizes', () => {
+describe('size parsing and formatting', () => {
   test.each([
     ['32G', 32 * 1024 ** 3],
     ['1.5M', 1.5 * 1024 ** 2],
     ['512', 512],
     ['x', undefined],
-  ])('%s', (text, bytes) => expect(parseSize(text)).toBe(bytes));
+  ])('parses %s', (text, bytes) => expect(parseSize(text)).toBe(bytes));
   test.each([
     [1024 ** 4, '1T'],
     [3 * 1024 ** 3, '3G'],
     [528 * 1024, '528K'],
     [1000, '1000'],
-  ])('%d', (bytes, text) => expect(formatSize(bytes)).toBe(text));
+  ])('formats %d bytes', (bytes, text) => expect(formatSize(bytes)).toBe(text));
 });
 
-test('a new volume is storage and size, a present one is not', () => {
+test('recognizes storage:size as a request for a new volume, but not an existing volume or none', () => {
   expect(newVolumeRequest(parseDrive('scsi0', 'local:32,discard=on'))).toEqual({ storage: 'local', gib: 32 });
   expect(newVolumeRequest(parseDrive('scsi0', 'local-lvm:0.5'))).toEqual({ storage: 'local-lvm', gib: 0.5 });
   expect(newVolumeRequest(parseDrive('scsi0', 'local:100/vm-100-disk-0.raw'))).toBeUndefined();
   expect(newVolumeRequest(parseDrive('ide2', 'none,media=cdrom'))).toBeUndefined();
 });
 
-test('network devices get an address where they have none, and the form that clients read', () => {
+test('generates a missing MAC address and formats the device as model=MAC', () => {
   const store = new MemoryStore();
   expect(withMac('virtio,bridge=vmbr0', store)).toMatch(/^virtio=BC:24:11(:[0-9A-F]{2}){3},bridge=vmbr0$/);
   expect(withMac('e1000=aa:bb:cc:dd:ee:f0,firewall=1', store)).toBe('e1000=aa:bb:cc:dd:ee:f0,firewall=1');
 });
 
-test.each(['02:12', '02:12:', '02:12:34:'])('new addresses begin with the prefix %s', async (prefix) => {
+test.each(['02:12', '02:12:', '02:12:34:'])('generates MAC addresses with the prefix %s', async (prefix) => {
   const store = new MemoryStore();
   await store.commit([], [{ path: 'datacenter.cfg', text: `keyboard: ja\nmac_prefix: ${prefix}\n` }], {
     author: 'test',
@@ -55,7 +55,7 @@ test.each(['02:12', '02:12:', '02:12:34:'])('new addresses begin with the prefix
   expect(address.startsWith(prefix)).toBe(true);
 });
 
-test('the next free VMID, in its range', () => {
+test('finds the next free VMID within the configured range', () => {
   expect(nextVmid(new Set([100, 101, 103]), undefined)).toBe(102);
   expect(nextVmid(new Set([500]), 'lower=500,upper=502')).toBe(501);
   expect(() => nextVmid(new Set([500, 501]), 'lower=500,upper=502')).toThrow(
@@ -63,7 +63,7 @@ test('the next free VMID, in its range', () => {
   );
 });
 
-test("QEMU's lists of machines and processors", () => {
+test("parses QEMU's lists of machine types and CPU models", () => {
   const machines = parseMachines(
     'pc                   Standard PC (alias of pc-i440fx-7.2)\npc-i440fx-2.12       Standard PC\npc-q35-7.2           Standard PC\n',
   );

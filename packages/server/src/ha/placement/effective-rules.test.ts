@@ -11,7 +11,7 @@ const together = (id: string, resources: string) =>
 const on = (id: string, resources: string, where: string, strict = 1) =>
   `node-affinity: ${id}\n\tresources ${resources}\n\tnodes ${where}\n\tstrict ${strict}\n`;
 
-it('merges rules that share a resource, and keeps the whole group apart from others', () => {
+it('merges positive rules that share a resource and applies negative rules to the whole group', () => {
   const rules = check(together('a', 'vm:1,vm:2'), together('b', 'vm:2,vm:3'), apart('c', 'vm:1,vm:4'));
   expect(rules.groups.get('vm:1')).toEqual(['vm:1', 'vm:2', 'vm:3']);
   expect(rules.opponents.get('vm:3')).toEqual(new Set(['vm:4']));
@@ -26,13 +26,13 @@ it.each([
     'apart within a merged group',
     [together('a', 'vm:1,vm:2'), together('b', 'vm:2,vm:3'), apart('c', 'vm:1,vm:3')],
   ],
-])('drops all rules involved: %s', (_what, texts) => {
+])('drops all conflicting rules: %s', (_what, texts) => {
   const rules = check(...texts);
   expect(rules.problems.size).toBe(texts.length);
   expect([rules.nodeRules.size, rules.groups.size, rules.opponents.size]).toEqual([0, 0, 0]);
 });
 
-it('drops what nodes cannot fulfil, and says why', () => {
+it('drops rules that the nodes cannot satisfy and reports the reason', () => {
   const tooMany = check(apart('a', 'vm:1,vm:2,vm:3,vm:4'));
   expect(String(tooMany.problems.get('a'))).toContain('only 3 nodes');
   const narrow = check(on('n', 'vm:1,vm:2', 'n1'), apart('a', 'vm:1,vm:2'));

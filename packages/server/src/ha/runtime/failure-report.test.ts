@@ -21,7 +21,7 @@ async function emails(commands: unknown): Promise<string[]> {
 
 const start = ['power node1 on', 'power node2 on', 'power node3 on'];
 
-it('tells people once of a node that has failed, and not of one that was shut down', async () => {
+it('sends one notification for a failed node and none for a clean shutdown', async () => {
   expect(await emails([start, ['power node1 off']])).toEqual(["email: FENCE: Node 'node1' failed"]);
   expect(await emails([start, ['shutdown node1']])).toEqual([]);
 });

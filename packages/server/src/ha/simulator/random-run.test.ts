@@ -10,7 +10,7 @@ const group = 10;
 const seeds = Array.from({ length: Math.ceil(count / group) }, (_one, index) => first + index * group);
 
 it.each(seeds)(
-  'no guest runs twice, no strict rule is broken, all run in the end: seeds from %i',
+  'never runs a guest twice or breaks a strict rule, and recovers all guests (seeds from %i)',
   async (from) => {
     for (let seed = from; seed < Math.min(from + group, first + count); seed++) await randomRun(seed);
   },

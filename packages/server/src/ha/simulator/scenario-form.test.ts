@@ -25,7 +25,7 @@ const allOn = ['power node1 on', 'power node2 on', 'power node3 on'];
 const timeOf = (log: readonly string[], text: string) =>
   Number(log.find((line) => line.includes(text))?.slice(6, 11));
 
-it('has three nodes and six disabled services where it names none', async () => {
+it('defaults to three nodes and six disabled services', async () => {
   const { services } = await run({ cmdlist: [allOn, ['service vm:105 started']] });
   expect(services).toEqual([
     'vm:101 stopped node1',
@@ -37,7 +37,7 @@ it('has three nodes and six disabled services where it names none', async () => 
   ]);
 });
 
-it('lets the next group of commands wait for a delay, and not the rest of its own', async () => {
+it('applies a delay to the next command group but not to the rest of its own group', async () => {
   const service_config = { 'vm:101': { node: 'node1', state: 'started' } };
   const cmdlist = [
     allOn,
@@ -51,7 +51,7 @@ it('lets the next group of commands wait for a delay, and not the rest of its ow
   expect(timeOf(log, 'execute power node3 off')).toBe(400);
 });
 
-it('knows how services of type fa fail', async () => {
+it('simulates the failures encoded in the IDs of fa services', async () => {
   const service_config = {
     'fa:110': { node: 'node1', state: 'started' },
     'fa:120001': { node: 'node1', state: 'started', max_restart: 0 },
@@ -68,7 +68,7 @@ it('knows how services of type fa fail', async () => {
   ]);
 });
 
-it('keeps a node from writing until its file system works again', async () => {
+it('keeps a service on its node through a temporary cfs write failure', async () => {
   const service_config = { 'vm:103': { node: 'node3', state: 'started' } };
   const { log, services } = await run({
     cmdlist: [allOn, ['cfs node3 rw fail'], ['cfs node3 rw work']],
@@ -78,7 +78,7 @@ it('keeps a node from writing until its file system works again', async () => {
   expect(log.filter((line) => line.startsWith('err') && line.includes('cmdlist'))).toEqual([]);
 });
 
-it('adds services that run already, and understands locks and groups', async () => {
+it('supports adding a running service, guest locks and HA groups', async () => {
   const service_config = { 'vm:101': { node: 'node1', state: 'started', group: 'last', lock: 'backup' } };
   const groups = 'group: last\n\tnodes node3:2,node1\n\trestricted 1\n';
   const cmdlist = [allOn, ['service vm:200 add node2 started 1'], ['service vm:101 unlock backup']];
@@ -87,7 +87,7 @@ it('adds services that run already, and understands locks and groups', async () 
   expect(log.join('\n')).not.toContain('starting service vm:200');
 });
 
-it('writes its log as the public simulator does', async () => {
+it('writes its log in the format of the Proxmox VE simulator', async () => {
   const service_config = { 'vm:103': { node: 'node3', state: 'started' } };
   const { log } = await run({ cmdlist: [allOn, ['power node3 off']], service_config });
   for (const line of [

@@ -14,7 +14,7 @@ const runs = readdirSync(directory).flatMap((name) =>
   (Object.keys(timings) as TimingName[]).map((timing) => [name, timing] as const),
 );
 
-it.each(runs)('%s, timing of %s', async (name, timing) => {
+it.each(runs)('scenario %s reaches the expected state with %s timing', async (name, timing) => {
   const read = fileReader(`${directory}${name}`);
   const expected = JSON.parse(read('expect') ?? '') as Record<string, string>;
   const log: string[] = [];

@@ -22,7 +22,7 @@ const hasAssembler = (() => {
   }
 })();
 
-it('the embedded boot sector is the assembled source', ({ skip }) => {
+it('embeds a boot sector that matches the assembled source', ({ skip }) => {
   skip(!hasAssembler, 'no assembler for x86_64 (Debian package binutils)');
   const source = fileURLToPath(new URL('accelerator-boot.s', import.meta.url));
   const [object, binary] = [join(folder, 'boot.o'), join(folder, 'boot.bin')];
@@ -31,14 +31,14 @@ it('the embedded boot sector is the assembled source', ({ skip }) => {
   expect(bootSector().equals(readFileSync(binary))).toBe(true);
 });
 
-describe('testAccelerator without running anything', () => {
-  it('says what to do when there is no /dev/kvm', async () => {
+describe('testAccelerator preconditions', () => {
+  it('explains how to enable KVM when /dev/kvm is missing', async () => {
     const result = await testAccelerator({ kvmDevice: join(folder, 'kvm') });
     expect(result.accelerator).toBe('tcg');
     expect(String(result.reason)).toMatch(/kvm is missing.*VT-x, AMD-V.*nested virtualization/);
   });
 
-  it('says what to install when there is no QEMU', async () => {
+  it('reports a missing QEMU binary', async () => {
     writeFileSync(join(folder, 'kvm'), '');
     const result = await testAccelerator({ kvmDevice: join(folder, 'kvm'), qemu: join(folder, 'qemu') });
     expect(result).toMatchObject({ accelerator: 'tcg', reason: { id: 'kvm.noQemu' } });
@@ -53,7 +53,7 @@ describe('loadAccelerator', () => {
     qemu: join(folder, 'qemu'),
   });
 
-  it('takes a setting as it is', async () => {
+  it('uses an explicit setting without running the self-test', async () => {
     const result = await loadAccelerator({ ...options(), setting: 'kvm' });
     expect(result).toEqual({
       accelerator: 'kvm',
@@ -63,7 +63,7 @@ describe('loadAccelerator', () => {
     expect(readAccelerator(options().stateFile, 'kvm')).toBe('kvm');
   });
 
-  it('keeps a result and uses it as long as nothing changes', async () => {
+  it('reuses the cached result unless a new test is forced', async () => {
     const first = await loadAccelerator(options());
     expect(first.accelerator).toBe('tcg');
     // Alter the cached result to detect whether the next call reads it.
@@ -76,21 +76,21 @@ describe('loadAccelerator', () => {
   it.each([
     ['the device appears', () => writeFileSync(join(folder, 'kvm'), '')],
     ['QEMU is installed', () => writeFileSync(join(folder, 'qemu'), 'not a program')],
-  ])('tests again when %s', async (_what, change) => {
+  ])('reruns the self-test when %s', async (_what, change) => {
     await loadAccelerator(options());
     mark('kvm');
     change();
     expect((await loadAccelerator(options())).accelerator).toBe('tcg');
   });
 
-  it('tests again for another user', async () => {
+  it("reruns the self-test when the guest user's group changes", async () => {
     await loadAccelerator(options());
     mark('kvm');
     expect((await loadAccelerator({ ...options(), gid: 12345 })).accelerator).toBe('tcg');
   });
 
   it.each(['', '{', '[]', '{"accelerator":"warp"}', 'null'])(
-    'tests again over a damaged file %j',
+    'reruns the self-test when the state file is corrupt: %j',
     async (text) => {
       writeFileSync(options().stateFile, text);
       expect(readAccelerator(options().stateFile, 'auto')).toBe('tcg');

@@ -59,8 +59,8 @@ function write(path: string, text: string): void {
   } else writeFileSync(path, text);
 }
 
-describe('a PCI device for a guest', () => {
-  it('goes to vfio-pci and back to its own driver', async () => {
+describe('PCI device binding', () => {
+  it('binds a device to vfio-pci and restores its original driver', async () => {
     expect(await bindToVfio(card, host)).toBe('nouveau');
     expect(pciDevice(card, sys)?.driver).toBe('vfio-pci');
     expect(await bindToVfio(card, host)).toBeUndefined();
@@ -68,7 +68,7 @@ describe('a PCI device for a guest', () => {
     expect(pciDevice(card, sys)?.driver).toBe('nouveau');
   });
 
-  it('is refused while the node uses another part of its IOMMU group', async () => {
+  it('rejects passthrough while the node uses another device in the IOMMU group', async () => {
     await bindToVfio(card, host);
     expect(() => demandWholeGroup(7, new Set([card]), host)).toThrow(
       /0000:01:00.1 are in the same IOMMU group/,
@@ -76,7 +76,7 @@ describe('a PCI device for a guest', () => {
     expect(() => demandWholeGroup(7, new Set([card, sound]), host)).not.toThrow();
   });
 
-  it('is refused with what to do when no IOMMU is in use, or when it is not there', async () => {
+  it('reports a disabled IOMMU with a remedy, and reports a missing device', async () => {
     addDevice('0000:02:00.0', { driver: 'e1000' });
     await expect(bindToVfio('0000:02:00.0', host)).rejects.toThrow(
       /IOMMU of this node is not enabled. Enable VT-d or AMD-Vi/,
@@ -85,12 +85,12 @@ describe('a PCI device for a guest', () => {
     await expect(bindToVfio('0000:09:00.0', host)).rejects.toThrow(/no PCI device at 0000:09:00.0/);
   });
 
-  it('says so when vfio-pci does not take it', async () => {
+  it('fails when vfio-pci does not bind to the device', async () => {
     const refusing: PciHost = { ...host, loadDriver: async () => {} };
     await expect(bindToVfio(card, refusing)).rejects.toThrow(/vfio-pci did not bind to PCI device/);
   });
 });
 
-it('a mediated device is known by guest and number', () => {
+it("derives a mediated device's UUID from the VMID and index", () => {
   expect(mediatedUuid(100, 1)).toBe('00000000-0000-0001-0000-000000000100');
 });

@@ -20,7 +20,7 @@ async function pair(onFrame: (frame: Frame) => void): Promise<{ client: Socket; 
   };
 }
 
-test('frames arrive whole and in order, however the bytes are cut', async () => {
+test('delivers frames complete and in order, however the byte stream is split', async () => {
   const frames: Frame[] = [];
   let done = () => {};
   const all = new Promise<void>((resolve) => {

@@ -15,7 +15,7 @@ function channels(): [Channel, Channel] {
   return [end(ends[0], ends[1]), end(ends[1], ends[0])];
 }
 
-it('calls functions on both sides, also those that are given along', async () => {
+it('calls remote functions and invokes callback arguments in both directions', async () => {
   const [one, other] = channels();
   const steps: string[] = [];
   const merge = async (live: { commit(name: string, replace: () => Promise<void>): Promise<string> }) => {
@@ -33,7 +33,7 @@ it('calls functions on both sides, also those that are given along', async () =>
   expect(steps).toEqual(['commit disk', 'replaced', 'committed']);
 });
 
-it('hands errors over with their code and text', async () => {
+it('propagates errors with their code and text', async () => {
   const [one, other] = channels();
   const fail = () => {
     throw new RyokanError('exists', msg('storage.missing')`storage '${'x'}' does not exist`);
@@ -50,7 +50,7 @@ it('hands errors over with their code and text', async () => {
   await expect(calls.call('missing', [])).rejects.toThrow('nothing to call');
 });
 
-it('ends what waits when the other side is gone', async () => {
+it('rejects pending calls when closed', async () => {
   const [one, other] = channels();
   new RemoteCalls(other, { hang: () => new Promise(() => {}) });
   const calls = new RemoteCalls(one);

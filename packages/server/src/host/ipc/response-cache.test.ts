@@ -3,7 +3,7 @@ import { ReceivedBodies, SentBodies } from './response-cache.ts';
 
 const large = (byte: number) => Buffer.alloc(10_000, byte);
 
-test('the same body of a name passes once, another one replaces it', () => {
+test('transfers a named body once and again only when it is replaced', () => {
   const sender = new SentBodies();
   const receiver = new ReceivedBodies();
   let passed = 0;
@@ -28,13 +28,13 @@ test('the same body of a name passes once, another one replaces it', () => {
   expect(passed).toBe(40_000);
 });
 
-test('bodies without a name and short ones are not kept', () => {
+test('does not cache unnamed or small bodies', () => {
   const sender = new SentBodies();
   expect(sender.mark(undefined, large(1))).toBeUndefined();
   expect(sender.mark('a', Buffer.from('{"data":[]}'))).toBeUndefined();
 });
 
-test('a new connection knows nothing of the one before', () => {
+test('starts each connection with an empty cache', () => {
   const body = large(1);
   expect(new SentBodies().mark('a', body)?.repeat).toBe(false);
   expect(() => new ReceivedBodies().resolve({ name: 'a', repeat: true }, Buffer.alloc(0))).toThrow(

@@ -5,7 +5,7 @@ import { compress, decompress } from './zstd.ts';
 
 const text = Buffer.from('a line of text that is there many times\n'.repeat(5000));
 
-it('packs data and unpacks it, also into memory that it is given', async () => {
+it('compresses and decompresses into a caller-provided buffer', async () => {
   const memory = Buffer.alloc(text.length);
   const packed = await compress(text, memory);
   expect(packed?.buffer).toBe(memory.buffer);
@@ -16,26 +16,26 @@ it('packs data and unpacks it, also into memory that it is given', async () => {
   expect(content.buffer).toBe(target.buffer);
 });
 
-it('says when data does not get shorter', async () => {
+it('returns undefined for incompressible data', async () => {
   for (const data of [randomBytes(70_000), Buffer.from('x'), Buffer.alloc(0)])
     expect(await compress(data)).toBeUndefined();
 });
 
-it('unpacks what a stream of unknown length has become, however long', async () => {
+it('decompresses a large frame that does not state its content size', async () => {
   const long = Buffer.alloc(9 * 1024 ** 2, text);
   const packed = execFileSync('zstd', ['-q', '-c'], { input: long, maxBuffer: long.length });
   expect((await decompress(packed)).equals(long)).toBe(true);
   expect((await decompress(packed, Buffer.alloc(100))).equals(long)).toBe(true);
 });
 
-it('works on many pieces at the same time', async () => {
+it('handles many buffers concurrently', async () => {
   const pieces = Array.from({ length: 40 }, (_, number) => Buffer.from(`${number} `.repeat(20_000)));
   const packed = await Promise.all(pieces.map((piece) => compress(piece)));
   const back = await Promise.all(packed.map((piece) => decompress(piece as Buffer)));
   expect(back.every((piece, number) => piece.equals(pieces[number] as Buffer))).toBe(true);
 });
 
-it('rejects what is damaged, no frame, or states a size beyond all reason', async () => {
+it('rejects truncated frames, non-zstd data and excessive content sizes', async () => {
   const packed = (await compress(text)) as Buffer;
   const cut = packed.subarray(0, packed.length - 3);
   const huge = Buffer.from(packed);

@@ -25,7 +25,7 @@ test.each([
   ['192.0.2.1', true, true],
   ['2001:db8::1', true, true],
   ['no address', false, false],
-])('%s: from the network %s, public %s', (address, network, open) => {
+])('%s is allowed under policy network: %s, under policy public: %s', (address, network, open) => {
   expect([
     isReachable(address, 'network'),
     isReachable(address, 'public'),
@@ -40,13 +40,13 @@ test.each([
   'http://0x7f000001/',
   'http://[::1]/',
   'http://[::ffff:127.0.0.1]/',
-])('%s', (text) => {
+])('blocks the loopback URL %s unless the policy is any', (text) => {
   const { hostname } = new URL(text);
   expect(() => reachOptions(hostname, 'network')).toThrow('Sys.Modify');
   expect(() => reachOptions(hostname, 'any')).not.toThrow();
 });
 
-test('a name that leads to this node is as good as its address', async () => {
+test('blocks a host name that resolves to a loopback address', async () => {
   const resolve = (reach: 'any' | 'network') =>
     new Promise((done, fail) =>
       reachOptions('localhost', reach).lookup('localhost', {}, (error, address) =>

@@ -36,7 +36,7 @@ const ask = (proxy: string, method: 'GET' | 'CONNECT', path: string): Promise<st
     asked.end();
   });
 
-test('programs reach what their user may, by both ways of a proxy', async () => {
+test("applies the user's network restrictions to both GET and CONNECT", async () => {
   const through = (reach: Reach, method: 'GET' | 'CONNECT', path: string) =>
     withEgressProxy(reach, 'loopback', (proxy) => ask(proxy, method, path));
   expect(await through('any', 'GET', `http://${host}/`)).toBe('200 inside');
@@ -50,7 +50,7 @@ test('programs reach what their user may, by both ways of a proxy', async () => 
   }
 });
 
-test('a refusal is what the caller hears of a program that failed; no socket is left', async () => {
+test("reports a blocked address instead of the program's error and removes its socket", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-egress-'));
   const work = withEgressProxy('network', 'loopback', async (proxy) => {
     await ask(proxy, 'CONNECT', host);

@@ -13,13 +13,13 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(paths.root, { recursive: true, force: true }));
 
-test('nodes with one name and two data folders have two groups; that of an installed node stays as it was', () => {
+test('adds a hash of the data directory to the cgroup name, except for the default directory', () => {
   expect(ownName('/var/lib/ryokan/', 'pve1')).toBe('ryokan-pve1');
   expect(ownName('/tmp/a', 'pve1')).toMatch(/^ryokan-pve1-[0-9a-f]{8}$/);
   expect(ownName('/tmp/a', 'pve1')).not.toBe(ownName('/tmp/b', 'pve1'));
 });
 
-test('guests that an earlier release has started keep their group; the first start without any takes the new name', async () => {
+test('keeps the legacy cgroup name while guests run and switches on the first start without any', async () => {
   const guest = join(paths.qemuRun, '100.pid');
   claimPidFile(guest);
   await chooseControlGroup(paths, 'pve1');

@@ -7,7 +7,7 @@ import { guestCgroup, parseCgroupMounts } from './cgroup.ts';
 const line = (mount: string, type: string, options: string) =>
   `31 23 0:28 / ${mount} rw,relatime shared:9 - ${type} ${type} rw,${options}`;
 
-test('version 1 with a version 2 mount beside it', () => {
+test('parses cgroup v1 mounts alongside a v2 mount', () => {
   const text = [
     line('/sys/fs/cgroup/cpu,cpuacct', 'cgroup', 'cpu,cpuacct'),
     line('/sys/fs/cgroup/cpuset', 'cgroup', 'cpuset'),
@@ -25,7 +25,7 @@ test('version 1 with a version 2 mount beside it', () => {
   });
 });
 
-test('version 2 alone', () => {
+test('parses a cgroup v2-only mount table', () => {
   const text = line('/sys/fs/cgroup', 'cgroup2', 'nsdelegate');
   expect(parseCgroupMounts(text, (mount) => (mount === '/sys/fs/cgroup' ? ['cpu', 'cpuset'] : []))).toEqual({
     v1: {},
@@ -53,7 +53,7 @@ function unified(controllers: string[]) {
   return { cgroup: guestCgroup(100, 'ryokan-pve1', { v1: {}, v2: { path: root, controllers } }), read };
 }
 
-test('version 2: values as the kernel takes them', () => {
+test("cgroup v2: writes limit, weight and affinity in the kernel's format", () => {
   const { cgroup, read } = unified(['cpu', 'cpuset']);
   expect(cgroup.apply({ cpulimit: 1.5, cpuunits: 200, affinity: '0,2-3' })).toEqual([]);
   expect(read('ryokan-pve1', '100', 'cpu.max')).toBe('150000 100000');
@@ -65,7 +65,7 @@ test('version 2: values as the kernel takes them', () => {
   expect(read('ryokan-pve1', '100', 'cpu.weight')).toBe('100');
 });
 
-test('the folder that containers share lets their root through, whatever the umask of the daemon', () => {
+test('creates the parent cgroup shared with containers with mode 0755, regardless of the umask', () => {
   const { cgroup } = unified(['cpu']);
   rmSync(join(root, 'ryokan-pve1'), { recursive: true });
   const before = process.umask(0o077);
@@ -77,13 +77,13 @@ test('the folder that containers share lets their root through, whatever the uma
   expect(statSync(join(root, 'ryokan-pve1')).mode & 0o777).toBe(0o755);
 });
 
-test('version 2: a weight outside of the range is brought into it', () => {
+test('cgroup v2: clamps an out-of-range weight', () => {
   const { cgroup, read } = unified(['cpu']);
   cgroup.apply({ cpuunits: 262_144 });
   expect(read('ryokan-pve1', '100', 'cpu.weight')).toBe('10000');
 });
 
-test('missing controllers become warnings, and only for what was asked', () => {
+test('warns about a missing controller only if a setting needs it', () => {
   const { cgroup } = unified([]);
   expect(cgroup.apply({})).toEqual([]);
   expect(cgroup.apply({ cpulimit: 2, affinity: '0' }).map(String)).toEqual([
@@ -99,7 +99,7 @@ test('missing controllers become warnings, and only for what was asked', () => {
   none.remove();
 });
 
-test('version 2: usage in microseconds', () => {
+test('cgroup v2: reports CPU usage in microseconds', () => {
   const { cgroup } = unified(['cpu']);
   writeFileSync(
     join(root, 'ryokan-pve1', '100', 'cpu.stat'),

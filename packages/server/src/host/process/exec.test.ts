@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { run } from './exec.ts';
 
-it('does not wait for what a program leaves behind when its time is up', async () => {
+it('rejects on timeout even if a grandchild process keeps the output open', async () => {
   const begun = performance.now();
   // Simulates a program blocked on a dead disk, whose output stays open after the kill.
   const work = run('sh', ['-c', 'sleep 20 & wait'], { timeout: 100 });
@@ -9,7 +9,7 @@ it('does not wait for what a program leaves behind when its time is up', async (
   expect(performance.now() - begun).toBeLessThan(15_000);
 });
 
-it('feeds a program for as long as it reads, and leaves no listeners behind', async () => {
+it('streams input to a program without leaking event listeners', async () => {
   const warnings: string[] = [];
   const note = ({ name }: Error) => void warnings.push(name);
   process.on('warning', note);

@@ -7,7 +7,7 @@ const priorityOf = async (id: string | number) =>
   (await run('ionice', ['-p', String(id)])).stdout.trim().replace(/:.*/, '');
 const ofChild = async () => (await run('ionice', [])).stdout.trim().replace(/:.*/, '');
 
-test('threads that read files yield the disk, and programs only when they are meant', async () => {
+test('lowers the I/O priority of pool threads, and of child processes only on request', async () => {
   await readFile('/proc/self/stat');
   // A thread from another test may exit during the check. The pool threads are stable.
   const others = async () => {

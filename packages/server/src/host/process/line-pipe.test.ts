@@ -22,21 +22,21 @@ async function linesOf(script: string): Promise<string[]> {
   return lines;
 }
 
-test('passes on every line of more than a pipe holds, in their order', async () => {
+test('delivers all lines in order when the output exceeds the pipe buffer', async () => {
   const lines = await linesOf('seq 1 50000');
   expect(lines).toHaveLength(50_000);
   expect(lines[0]).toBe('1');
   expect(lines.every((line, i) => line === String(i + 1))).toBe(true);
 });
 
-test('passes on what stands at the very end, characters of several bytes whole, an endless line in pieces', async () => {
+test('delivers the final lines, keeps multibyte characters intact and splits overlong lines', async () => {
   expect(await linesOf('printf "naïve\\nlast\\n"')).toEqual(['naïve', 'last']);
   const pieces = await linesOf(`head -c 200000 /dev/zero | tr '\\0' x; echo`);
   expect(pieces.length).toBeGreaterThan(1);
   expect(pieces.join('')).toBe('x'.repeat(200_000));
 });
 
-test('the failure of the program is passed on, and no pipe stays', async () => {
+test("propagates the program's failure and removes the pipe", async () => {
   await expect(linesOf('echo one; exit 3')).rejects.toThrow('exit code 3');
   expect(existsSync(join(folder, 'pipe'))).toBe(false);
 });

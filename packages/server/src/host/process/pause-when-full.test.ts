@@ -6,7 +6,7 @@ import { heldInput, holdWhile } from './pause-when-full.ts';
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(() => void vi.useRealTimers());
 
-it('stops a program with its children as long as it must wait', async () => {
+it('pauses a program and its children while mustWait returns true', async () => {
   let mustWait = false;
   let pid = '';
   let feed = () => {};
@@ -34,7 +34,7 @@ it('stops a program with its children as long as it must wait', async () => {
   expect((await program).stdout).toBe(`${pid}\ndone\n`);
 });
 
-it('keeps a writer as it is while nobody knows, and lets go of it at the end', async () => {
+it('stays paused when the check fails and resumes when monitoring stops', async () => {
   const answers = [async () => true, () => Promise.reject(new Error('no answer')), async () => true];
   const held: boolean[] = [];
   const end = holdWhile(
@@ -48,7 +48,7 @@ it('keeps a writer as it is while nobody knows, and lets go of it at the end', a
   expect(held).toEqual([true, false]);
 });
 
-it('holds a stream back, and lets it go on or be stopped', async () => {
+it('passes a stream through, pauses it when required and aborts while paused', async () => {
   vi.useRealTimers();
   const input = async function* () {
     yield* [1, 2];

@@ -24,7 +24,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-test('one process gets it, the other learns who has it', () => {
+test('grants the PID file to one process and returns the holder to another', () => {
   expect(claimPidFile(path)).toBeUndefined();
   expect(claimPidFile(path)).toBeUndefined();
   expect(claimPidFile(path, otherPid)?.pid).toBe(process.pid);
@@ -33,7 +33,7 @@ test('one process gets it, the other learns who has it', () => {
   expect(readdirSync(folder)).toEqual(['x.pid']);
 });
 
-test('a file of an ended process, of a reused pid or with other content is free', async () => {
+test('replaces a PID file with a dead process, a reused PID or invalid content', async () => {
   claimPidFile(path, otherPid);
   other.kill('SIGKILL');
   await once(other, 'exit');
@@ -48,7 +48,7 @@ test('a file of an ended process, of a reused pid or with other content is free'
   expect(readdirSync(folder)).toEqual(['x.pid']);
 });
 
-test('release takes away the own file only', () => {
+test("releasePidFile leaves another live process's PID file in place", () => {
   claimPidFile(path, otherPid);
   releasePidFile(path);
   expect(readPidFile(path)?.pid).toBe(otherPid);
@@ -57,7 +57,7 @@ test('release takes away the own file only', () => {
   releasePidFile(path);
 });
 
-test('removal takes what killed writers left with it, and nothing of others', () => {
+test('removePidFile also removes leftover temporary files, but no unrelated files', () => {
   claimPidFile(path, otherPid);
   for (const name of ['x.pid.77.tmp', 'x.pid.78.old', 'xx.pid', 'x.pid.tmp'])
     writeFileSync(join(folder, name), '');
@@ -66,12 +66,12 @@ test('removal takes what killed writers left with it, and nothing of others', ()
   removePidFile(path);
 });
 
-test('a process that does not exist cannot have it', () => {
+test('rejects a claim for a nonexistent process', () => {
   expect(() => claimPidFile(path, 999_999_999)).toThrow('no process');
   expect(readdirSync(folder)).toEqual([]);
 });
 
-test('it can be passed on', () => {
+test('transfers a PID file to another process', () => {
   claimPidFile(path);
   passPidFile(path, otherPid);
   expect(readPidFile(path)?.pid).toBe(otherPid);

@@ -18,7 +18,7 @@ import {
   uptime,
 } from './procfs.ts';
 
-test('fields count from the last bracket of the name', () => {
+test('parses a stat line whose process name contains parentheses and spaces', () => {
   const rest = 'S 1 2 3 0 -1 4194304 1 2 3 4 500 60 7 8 20 0 1 0 98765 1000000 256 18446744073709551615';
   expect(parseProcessStat(`12 (a) R 9 (b c) ${rest}`)).toEqual({
     state: 'S',
@@ -31,7 +31,7 @@ test('fields count from the last bracket of the name', () => {
   });
 });
 
-test('this process', () => {
+test('reads the stat, command line and I/O counters of the current process', () => {
   const stat = processStat(process.pid);
   expect(stat?.state).toBe('R');
   expect(stat?.parent).toBe(process.ppid);
@@ -45,7 +45,7 @@ test('this process', () => {
   expect(processIo(process.pid)?.read).toBeGreaterThanOrEqual(0);
 });
 
-test('an ended process that nobody has reaped is dead', async () => {
+test('treats a zombie process as dead', async () => {
   // The shell execs a program that never reaps the background child, so the child becomes a zombie.
   const shell = spawn('sh', ['-c', 'sleep 0.5 & echo $!; exec sleep 30'], {
     stdio: ['ignore', 'pipe', 'ignore'],
@@ -60,14 +60,14 @@ test('an ended process that nobody has reaped is dead', async () => {
   }
 });
 
-test('no process', () => {
+test('returns empty results for a nonexistent PID', () => {
   expect(processStat(999_999_999)).toBeUndefined();
   expect(isAlive(999_999_999)).toBe(false);
   expect(commandLine(999_999_999)).toEqual([]);
   expect(processIo(999_999_999)).toBeUndefined();
 });
 
-test('the host', () => {
+test("reads the host's memory, load, CPU and network statistics", () => {
   const memory = memoryInfo();
   expect(memory.total).toBeGreaterThan(100 * 1024 * 1024);
   expect(memory.available).toBeGreaterThan(0);
@@ -79,7 +79,7 @@ test('the host', () => {
   expect(networkTraffic().get('lo')?.sent).toBeGreaterThanOrEqual(0);
 });
 
-test('two sockets with two cores of two threads each', () => {
+test('parses cpuinfo with two sockets, two cores per socket and two threads per core', () => {
   const block = (cpu: number) =>
     [
       `processor\t: ${cpu}`,

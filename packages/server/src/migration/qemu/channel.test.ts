@@ -6,7 +6,7 @@ import { credentialsFor, credentialsOption, keyUseFor } from './channel.ts';
 const objectFor = (use: 'server' | 'memory' | 'disks') =>
   JSON.parse(credentialsOption(dataPaths('/data'), 100, use)) as { id: string; priority: string };
 
-it('encrypts disks with AES where the processor can, as long as the keys last', () => {
+it('uses AES for disks if the CPU supports it and the disk is small enough to avoid rekeying', () => {
   expect(keyUseFor(32 * 2 ** 30)).toBe('disks');
   expect(keyUseFor(500 * 2 ** 30)).toBe('memory');
   expect(objectFor('memory').priority).not.toContain('AES');

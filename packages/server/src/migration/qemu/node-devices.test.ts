@@ -22,7 +22,7 @@ const properties = {
   virtiofs0: 'data,cache=never',
 };
 
-it('finds what of its node a VM uses, and on which nodes it would find the same', () => {
+it('lists the host devices of a VM and which of them exist on another node', () => {
   const devices = nodeDevices(properties);
   expect(devices.map(({ key, mapping }) => `${key} ${mapping?.id}`)).toEqual([
     'hostpci0 gpu',
@@ -33,6 +33,6 @@ it('finds what of its node a VM uses, and on which nodes it would find the same'
   expect(devices.filter((one) => hasDevice(store, one, 'pve2')).map(({ key }) => key)).toEqual(['hostpci0']);
 });
 
-it('lets a running VM take along what its mapping allows', () => {
+it('lists the devices that block live migration, except those with a live-migration-capable mapping', () => {
   expect(boundWhileRunning(store, properties)).toEqual(['hostpci0', 'hostpci1', 'virtiofs0']);
 });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { listenHeld } from './backpressure-socket.ts';
 
-it('hands bytes on in both directions, and none while there is no room', async () => {
+it('forwards data in both directions and holds it back while storage is full', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-held-'));
   const [outside, inside] = [join(folder, 'outside'), join(folder, 'inside')];
   const received: string[] = [];

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { answerCommands, TunnelCommands } from './commands.ts';
 import { parseEndpoint } from './endpoint.ts';
 
-it('gives commands and gets answers, also long ones and refusals', async () => {
+it('exchanges commands and responses, including large payloads and errors', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-tunnel-'));
   const server = createServer().listen(join(folder, 'socket'));
   await once(server, 'listening');
@@ -27,7 +27,7 @@ it('gives commands and gets answers, also long ones and refusals', async () => {
   rmSync(folder, { recursive: true });
 });
 
-it('reads an endpoint as Proxmox VE writes it', () => {
+it('parses an endpoint in Proxmox VE format', () => {
   const text = 'apitoken=PVEAPIToken=ann@pve!move=0a=b,host=pve.example.org,fingerprint=AA:BB';
   expect(parseEndpoint(text)).toEqual({
     host: 'pve.example.org',

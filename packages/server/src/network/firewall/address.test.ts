@@ -21,7 +21,7 @@ test.each([
   ['::ffff:192.0.2.1', '::ffff:c000:201'],
   ['::/0', '::/0'],
   ['ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff', 'ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff'],
-])('%s is %s', (text, expected) => {
+])('normalizes %s to %s', (text, expected) => {
   expect(format(text)).toBe(expected);
 });
 
@@ -35,7 +35,7 @@ test.each([
   'a-b',
   '1/2/3',
   ':::',
-])('%j is no address', (text) => {
+])('rejects %j as an address', (text) => {
   expect(parseAddress(text)).toBeUndefined();
 });
 
@@ -56,10 +56,10 @@ test.each([
   ],
   [['10.0.0.1', '!10.0.0.1'], []],
   [['::1', '10.0.0.1'], ['10.0.0.1']],
-])('%j holds %j', (texts, expected) => {
+])('resolves the IP set %j to the IPv4 ranges %j', (texts, expected) => {
   expect(effectiveRanges(set(...texts), 4).map(formatRange)).toEqual(expected);
 });
 
-test('the link-local address of a network device', () => {
+test('derives the link-local address from a MAC address', () => {
   expect(linkLocalAddress('BC:24:11:00:00:01')).toBe('fe80::be24:11ff:fe00:1');
 });

@@ -37,13 +37,13 @@ test.each([
   ['IN DROP -p icmp -dport echo-request', ['meta protocol ip meta l4proto 1 icmp type 8']],
   ['IN DHCPfwd(ACCEPT)', ['meta l4proto 17 th sport 67-68 th dport 67-68']],
   ['IN GRE(ACCEPT)', ['meta l4proto 47']],
-])('%s', (line, expected) => {
+])('compiles %s', (line, expected) => {
   expect(ruleMatches(parseRule(line), { dc, guest })).toEqual(expected);
 });
 
 test.each([
   ['IN ACCEPT -source nobody', "there is no alias 'nobody'"],
   ['IN ACCEPT -source +guest/bad', "there is no IP set '+guest/bad'"],
-])('%s: %s', (line, reason) => {
+])('rejects %s: %s', (line, reason) => {
   expect(() => ruleMatches(parseRule(line), { dc, guest })).toThrow(reason);
 });

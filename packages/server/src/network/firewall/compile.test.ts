@@ -47,7 +47,7 @@ const base = (): FirewallInput => ({
 test.each([
   ['tracking-bridge.nft', {}],
   ['tracking-marks.nft', { tracking: 'marks', reject: false }],
-] as [string, Partial<FirewallInput>][])('%s', (name, change) => {
+] as [string, Partial<FirewallInput>][])('matches the golden ruleset %s', (name, change) => {
   const { text, problems } = compileFirewall({ ...base(), ...change });
   expect(problems).toEqual([]);
   if (process.env.RYOKAN_GOLDEN === 'write') writeFileSync(file(name), text);
@@ -57,7 +57,7 @@ test.each([
 const compiled = (change: Partial<FirewallInput>) =>
   compileFirewall({ ...base(), node: undefined, ...change });
 
-test('datacenter, guest and network device all have to be switched on', () => {
+test('generates no rules unless the datacenter, guest and network device are all enabled', () => {
   const removal = removalText('ryokan_fw');
   const off = parseDocument('[OPTIONS]\nenable: 0\n');
   const rules = (change: Partial<FirewallInput>) => compiled(change).text;
@@ -67,7 +67,7 @@ test('datacenter, guest and network device all have to be switched on', () => {
   expect(rules({ guests: [{ ...guest(100, 'full.fw'), netDevices: [] }] })).toBe(removal);
 });
 
-test('a time as the datacenter’s switch means on', () => {
+test("treats a timestamp in the datacenter's enable option as enabled", () => {
   const on = parseDocument('[OPTIONS]\nenable: 1760000000\n');
   expect(compiled({ cluster: on, guests: [guest(101, 'open.fw')] }).text).toContain('tap101i0-in');
 });
@@ -90,24 +90,24 @@ const around = (line: string) =>
     `[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport 81\n${line}\nIN ACCEPT -p tcp -dport 82\n`,
   );
 
+test.each(badLines)('skips and reports %s in a guest config and applies the other rules', (line, reason) => {
+  const { text, problems } = compiled({ guests: [{ ...guest(100, 'full.fw'), document: around(line) }] });
+  expect(english(problems)).toEqual([{ vmid: 100, text: expect.stringContaining(reason) }]);
+  expect(String(problems[0]?.text)).toContain('firewall/100.fw');
+  expect(chain(text, 'tap100i0-in')).toMatch(/th dport 81 accept\n.*th dport 82 accept\n.*drop$/);
+});
+
 test.each(badLines)(
-  '%s in a guest’s document is skipped and named; the other rules apply',
+  'skips and reports %s in the node config and keeps the firewall active',
   (line, reason) => {
-    const { text, problems } = compiled({ guests: [{ ...guest(100, 'full.fw'), document: around(line) }] });
-    expect(english(problems)).toEqual([{ vmid: 100, text: expect.stringContaining(reason) }]);
-    expect(String(problems[0]?.text)).toContain('firewall/100.fw');
-    expect(chain(text, 'tap100i0-in')).toMatch(/th dport 81 accept\n.*th dport 82 accept\n.*drop$/);
+    const { node } = base();
+    const { text, problems } = compiled({ guests: [], node: node && { ...node, document: around(line) } });
+    expect(english(problems)).toEqual([{ vmid: 0, text: expect.stringContaining(reason) }]);
+    expect(chain(text, 'host-in')).toMatch(/th dport 81 accept\n.*th dport 82 accept\n[\s\S]*drop$/);
   },
 );
 
-test.each(badLines)('%s in the node’s document leaves it guarded', (line, reason) => {
-  const { node } = base();
-  const { text, problems } = compiled({ guests: [], node: node && { ...node, document: around(line) } });
-  expect(english(problems)).toEqual([{ vmid: 0, text: expect.stringContaining(reason) }]);
-  expect(chain(text, 'host-in')).toMatch(/th dport 81 accept\n.*th dport 82 accept\n[\s\S]*drop$/);
-});
-
-test('bad lines of the datacenter are skipped: options, members of IP sets, rules of groups', () => {
+test('skips invalid datacenter options, IP set members and group rules', () => {
   const cluster = parseDocument(
     '[OPTIONS]\nenable: 1\npolicy_in: DORP\nwhat is this\n[IPSET blacklist]\n203.0.113.9\nnobody\n' +
       '[group web]\nIN ACCEPT -source nobody\nIN ACCEPT -p tcp -dport 80\n[RULES]\nGROUP web\n',
@@ -129,7 +129,7 @@ test('bad lines of the datacenter are skipped: options, members of IP sets, rule
   );
 });
 
-test('with policy_out DROP the node reaches the management ports of its own networks', () => {
+test('allows outbound management ports in local networks despite policy_out DROP', () => {
   const cluster = parseDocument('[OPTIONS]\nenable: 1\npolicy_out: DROP\n');
   const { text } = compiled({ cluster, node: base().node, guests: [] });
   const ports = 'tcp dport { 8006, 22, 3128, 5900-5999, 60000-60050 } accept';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { setConnectionLimits } from './connection-limits.ts';
 
-test('options set the kernel’s limits, and give them back', async () => {
+test("sets the kernel's conntrack limits and restores them when the options are removed", async () => {
   const root = mkdtempSync(join(tmpdir(), 'ryokan-limits-'));
   mkdirSync(join(root, 'firewall'));
   const file = join(root, 'nf_conntrack_max');

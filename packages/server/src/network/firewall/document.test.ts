@@ -47,13 +47,13 @@ nonsense here
 IN ACCEPT -p tcp -dport 80:81
 `;
 
-test('what is read is written back byte for byte', () => {
+test('round-trips a document byte for byte', () => {
   for (const text of [sample, '', '\n', '# only', '[RULES]', '[RULES]\r\nIN ACCEPT\r\n', sample.trimEnd()]) {
     expect(formatDocument(parseDocument(text))).toBe(text);
   }
 });
 
-test('entries of each section', () => {
+test('parses the entries of each section type and reports invalid lines', () => {
   const document = parseDocument(sample);
   expect(entries(document, 'options')).toContainEqual({ key: 'policy_in', value: 'DROP' });
   expect(entries(document, 'aliases')).toEqual([
@@ -77,7 +77,7 @@ test('entries of each section', () => {
   ]);
 });
 
-test('a change touches its own line only', () => {
+test('rewrites only the lines that change', () => {
   const document = parseDocument(sample);
   const lines = entryLines(document, 'rules');
   const [first, second] = lines;
@@ -100,7 +100,7 @@ test('a change touches its own line only', () => {
   ]);
 });
 
-test('a document from nothing', () => {
+test('builds a document from scratch', () => {
   const document = parseDocument('');
   addEntry(document, 'rules', { type: 'in', action: 'ACCEPT', macro: 'SSH', enable: true });
   addEntry(document, 'options', { key: 'enable', value: '1' });
@@ -111,7 +111,7 @@ test('a document from nothing', () => {
   expect(formatDocument(parseDocument(text))).toBe(text);
 });
 
-test('a digest changes with its own list only', () => {
+test("changes a list's digest only when that list changes", () => {
   const [one, two] = [parseDocument(sample), parseDocument(sample.replace('2001:db8::1', '2001:db8::2'))];
   expect(digestOf(entryLines(one, 'rules'))).toBe(digestOf(entryLines(two, 'rules')));
   expect(digestOf(entryLines(one, 'aliases'))).not.toBe(digestOf(entryLines(two, 'aliases')));
@@ -123,7 +123,7 @@ test.each([
   'IN DROP -p icmpv6 -icmp-type echo-request',
   'GROUP web-server -i net0',
   'FORWARD ACCEPT',
-])('%s there and back', (line) => {
+])('round-trips the rule %s', (line) => {
   expect(formatRule(parseRule(line))).toBe(line);
 });
 
@@ -132,7 +132,7 @@ test.each([
   ['IN ACCEPT -x 1', "unknown option '-x'"],
   ['IN ACCEPT -p', "the value of '-p' is missing"],
   ['IN ACCEPT -p tcp -p udp', "'-p' is specified twice"],
-])('%s is refused', (line, reason) => {
+])('rejects the rule %s', (line, reason) => {
   expect(() => parseRule(line)).toThrow(reason);
 });
 
@@ -150,10 +150,10 @@ test.each([
   ['IN ACCEPT -dest +set,192.0.2.1', 'dest'],
   ['IN ACCEPT -source 192.0.2.9-192.0.2.1', 'source'],
   ['IN ACCEPT -log loud', 'log'],
-])('%s: %s', (line, field) => {
+])('reports that %s has an invalid %s', (line, field) => {
   expect(Object.keys(ruleProblems(parseRule(line)))).toEqual([field]);
 });
 
-test('ports', () => {
+test('parses port lists and ranges', () => {
   expect(parsePorts('22,80:90,5:5')).toEqual(['22', '80-90', '5']);
 });

@@ -33,7 +33,7 @@ test.each([
   ['a group', `${on}[RULES]\nGROUP web\n[group web]\nIN PMG(ACCEPT)\n`, undefined],
   ['the rule above decides', `${on}[RULES]\nIN ACCEPT -source 198.51.100.7\nIN DROP\n`, undefined],
   ['a skipped rule does not drop', `${on}policy_in: ACCEPT\n[RULES]\nIN DROP -source nobody\n`, undefined],
-])('lets in: %s', (_what, cluster, host) => {
+])('allows the change: %s', (_what, cluster, host) => {
   expect(refuses(cluster, host)).toBe(false);
 });
 
@@ -45,17 +45,17 @@ test.each([
   ['an accept that rests on the network device', `${on}[RULES]\nIN ACCEPT -i eno1\n`],
   ['the blacklist', `${on}policy_in: ACCEPT\n[IPSET blacklist]\n198.51.100.0/24\n`],
   ['a drop above', `${on}[RULES]\nIN DROP -p tcp\n[IPSET management]\n198.51.100.0/24\n`],
-])('refuses: %s', (_what, cluster) => {
+])('rejects the change as a lockout: %s', (_what, cluster) => {
   expect(refuses(cluster)).toBe(true);
 });
 
-test('the local network and the node itself always come in', () => {
+test('always allows callers on the local network or the node itself', () => {
   for (const remote of ['192.0.2.9', '::ffff:192.0.2.9', '127.0.0.1', '::1', 'local']) {
     expect(refuses(on, undefined, remote), remote).toBe(false);
   }
 });
 
-test('over IPv6 nobody finds a node without neighbour discovery', () => {
+test('rejects a change that blocks neighbor discovery for an IPv6 caller', () => {
   const off = '[OPTIONS]\nndp: 0\n';
   const set = `${on}[IPSET management]\n2001:db8::/32\n`;
   const refusesNeighbour = (cluster: string, host = off) => refuses(cluster, host, '2001:db8::7');

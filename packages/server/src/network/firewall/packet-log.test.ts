@@ -8,7 +8,7 @@ const packet = (fields: Record<string, unknown>) =>
     ...fields,
   });
 
-test('a packet of TCP', () => {
+test('formats a TCP packet', () => {
   const line = packet({
     'oob.in': '',
     'oob.out': 'vmbr0',
@@ -27,7 +27,7 @@ test('a packet of TCP', () => {
   });
 });
 
-test('a connection that begins, and one that ends', () => {
+test('formats the start and end of a connection', () => {
   const event = { 'orig.ip.protocol': 6, 'orig.l4.sport': 4711, 'orig.l4.dport': 22 };
   const ends = { src_ip: '192.0.2.1', dest_ip: '192.0.2.9', 'flow.start.sec': 1795276566 };
   const text = (more: object) => parsePacket(JSON.stringify({ ...event, ...ends, ...more }))?.text;
@@ -38,11 +38,11 @@ test('a connection that begins, and one that ends', () => {
   );
 });
 
-test.each(['', '{"oob.pre', '{"oob.prefix":"somebody else"}'])('%j is no packet of ours', (line) => {
+test.each(['', '{"oob.pre', '{"oob.prefix":"somebody else"}'])('ignores the line %j', (line) => {
   expect(parsePacket(line)).toBeUndefined();
 });
 
-test('nodes have groups of their own, never the one that everybody has', () => {
+test('assigns each node its own NFLOG group and never the default group 0', () => {
   const groups = Array.from({ length: 200 }, (_, i) => logGroup(`/var/lib/node${i}`));
   expect(Math.min(...groups)).toBeGreaterThan(0);
   expect(Math.max(...groups)).toBeLessThan(65_536);

@@ -6,7 +6,7 @@ const rules = (...lines: string[]) => ['[RULES]', '', ...lines, ''].join('\n');
 const before = rules('IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006');
 const after = rules('IN DROP', 'IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006');
 
-test('a document that nobody else has changed is as before, also when there was none', () => {
+test('restores the previous text, or null for a new document, if there were no other changes', () => {
   expect(takeBack(after, { path, before, after })).toBe(before);
   expect(takeBack(after, { path, before: null, after })).toBeNull();
 });
@@ -24,17 +24,17 @@ test.each([
     'at the end',
     rules('IN DROP', 'IN ACCEPT -p tcp -dport 22', 'IN ACCEPT -p tcp -dport 8006', 'IN ACCEPT -p icmp'),
   ],
-])("another rule %s stays, the change's own goes", (_where, current) => {
+])('reverts the change and keeps an unrelated rule added %s', (_where, current) => {
   const text = takeBack(current, { path, before, after });
   expect(text).toBe(current.replace('IN DROP\n', ''));
 });
 
-test('a line that somebody has changed again is not guessed', () => {
+test('returns undefined if the changed line was modified again', () => {
   const current = after.replace('IN DROP', 'IN DROP -source 192.0.2.1');
   expect(takeBack(current, { path, before, after })).toBeUndefined();
 });
 
-test('two changes leave a document, whichever is taken back first', () => {
+test('reverts two changes in either order', () => {
   const lines = Array.from({ length: 12 }, (_, i) => `IN ACCEPT -p tcp -dport ${i}`);
   for (let [first, second] = [0, 11]; first < second; first++, second--) {
     const one = lines.toSpliced(first, 0, 'IN DROP -source 192.0.2.1');

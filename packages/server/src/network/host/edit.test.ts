@@ -33,7 +33,7 @@ const edited = (text: string, edit: (file: InterfacesFile) => void): string => {
 const one = (text: string, iface: string) =>
   definitionsIn(InterfacesFile.parse(text)).find((definition) => definition.iface === iface);
 
-test('reads interfaces in the terms of the API', () => {
+test('converts interface stanzas to API fields', () => {
   expect(one(sample, 'vmbr0')).toEqual({
     iface: 'vmbr0',
     type: 'bridge',
@@ -52,7 +52,7 @@ test('reads interfaces in the terms of the API', () => {
   expect(one(sample, 'eno1')).toMatchObject({ type: 'eth', autostart: false, method: 'manual' });
 });
 
-test('a change touches the lines of its fields only', () => {
+test('rewrites only the lines of changed fields', () => {
   const text = edited(sample, (file) =>
     changeInterface(
       file,
@@ -69,7 +69,7 @@ test('a change touches the lines of its fields only', () => {
   );
 });
 
-test('an IPv6 address from routers comes and goes, without a method that ifupdown2 does not know', () => {
+test('enables and disables IPv6 autoconfiguration with a sysctl instead of the unsupported auto method', () => {
   const change = (text: string, fields: object) =>
     edited(text, (file) => changeInterface(file, 'vmbr0', fields, undefined, false));
   const auto = change(sample, { method6: 'auto' });
@@ -82,7 +82,7 @@ test('an IPv6 address from routers comes and goes, without a method that ifupdow
   expect(change(auto, { method6: 'manual' })).not.toContain('inet6');
 });
 
-test('addresses come, change and go with their method', () => {
+test('updates the address method when addresses are added, changed or removed', () => {
   const change = (text: string, fields: object, removed?: string) =>
     edited(text, (file) => changeInterface(file, 'vmbr0', fields, removed, false));
   const dhcp = change(sample, { method: 'dhcp' });
@@ -102,7 +102,7 @@ test('addresses come, change and go with their method', () => {
   expect(one(change(fixed, {}, 'address,netmask,gateway'), 'vmbr0')).toMatchObject({ method: 'manual' });
 });
 
-test('new interfaces of each type', () => {
+test('creates bonds, bridges, VLANs and Open vSwitch interfaces', () => {
   const text = edited('', (file) => {
     addInterface(file, 'bond0', { type: 'bond', slaves: 'eno1,eno2', bond_mode: '802.3ad', autostart: true });
     addInterface(file, 'vmbr0', {
@@ -160,7 +160,7 @@ iface mgmt inet static
   expect(edited(text, (file) => removeInterface(file, 'mgmt'))).not.toContain('mgmt');
 });
 
-test('refuses what is there, is not there, or is something else', () => {
+test('rejects duplicate interfaces, missing interfaces and type changes', () => {
   const attempt = (edit: (file: InterfacesFile) => void) => () => edited(sample, edit);
   const errors = (edit: (file: InterfacesFile) => void) => {
     try {
@@ -192,7 +192,7 @@ function random(seed: number): (below: number) => number {
   };
 }
 
-test('whatever a person wrote stays through any change and its reversal', () => {
+test('preserves handwritten content through a change and its reversal', () => {
   const pieces = [
     '# a comment\n',
     '\n',
@@ -223,7 +223,7 @@ test('whatever a person wrote stays through any change and its reversal', () => 
   }
 });
 
-test('ports of an Open vSwitch bridge say themselves what they are, and stop when they leave it', () => {
+test('marks the ports of an Open vSwitch bridge as OVSPort and unmarks them on removal', () => {
   const made = edited(sample, (file) =>
     addInterface(file, 'vmbr1', { type: 'OVSBridge', ovs_ports: 'eno1 eno2' }),
   );
@@ -236,7 +236,7 @@ test('ports of an Open vSwitch bridge say themselves what they are, and stop whe
   expect(one(left, 'eno2')).toMatchObject({ type: 'OVSPort' });
 });
 
-test('refuses interfaces that could not be made', () => {
+test('rejects incomplete VLANs and overlong interface names', () => {
   const add = (iface: string, fields: object) => () =>
     edited(sample, (file) => addInterface(file, iface, fields));
   expect(add('vlan7', { type: 'vlan' })).toThrow(
@@ -251,6 +251,6 @@ test('refuses interfaces that could not be made', () => {
   );
 });
 
-test('an address without a value is none', () => {
+test('treats an address option without a value as no address', () => {
   expect(one(sample.replace('address 192.0.2.10\n', 'address\n'), 'vmbr0')?.cidr).toBeUndefined();
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { pinnable } from './pinned-names.ts';
 
-test('interfaces are tied to the address that the hardware has, unless two share it', () => {
+test('pins interfaces to their permanent MAC address and skips duplicate addresses', () => {
   const link = (ifname: string, address: string, more = {}) => ({
     ifname,
     address,

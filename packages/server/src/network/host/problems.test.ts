@@ -126,6 +126,6 @@ test.each<[string, string, string[], Partial<NodeNetworkFacts>?]>([
   ],
   ['unknown lines', good, ['error network.unknownLine'], { unknownLines: [{ line: 3, text: 'adress 1' }] }],
   ['a bridge that Apply leaves alone', good.replace('auto vmbr0\n', ''), ['warning network.notAuto']],
-])('%s', (_name, text, expected, more) => {
+])('validates a config with %s', (_name, text, expected, more) => {
   expect(problems(text, more)).toEqual(expected);
 });

@@ -23,7 +23,7 @@ const warningsOf = (state: Partial<MemberState>) =>
     ({ id, severity }) => `${id} ${severity}`,
   );
 
-test('a node warns of its configuration store long before changes stop', () => {
+test('warns early about a slow disk, a filling config store and an expiring certificate', () => {
   expect(warningsOf({})).toEqual([]);
   expect(warningsOf({ fsync: 150 })).toEqual(['cluster-disk-slow warning']);
   expect(warningsOf({ used: 510 })).toEqual(['cluster-store-full warning']);
@@ -35,7 +35,7 @@ test('a node warns of its configuration store long before changes stop', () => {
   expect(inDays(3)).toEqual(['cluster-certificate danger']);
 });
 
-test('a storage warns from 80 %, of the metadata of its thin pool too, and says when it will be full', () => {
+test('warns from 80 % of storage or thin pool metadata usage and estimates when it will be full', () => {
   const day0 = 1_800_000_000;
   const warningsAfter = (values: readonly Record<string, number>[]) => {
     const series = new Series();

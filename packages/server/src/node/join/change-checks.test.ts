@@ -7,13 +7,13 @@ const textOf = async (...args: Parameters<typeof checkLink>) => {
   return `${state}: ${text}`;
 };
 
-test('an address for the other nodes must be one of this machine, at which the API answers', async () => {
+test('accepts a link address only if it is local and the API listens on it', async () => {
   expect(await textOf('192.0.2.1', '0.0.0.0', [])).toMatch(/^error: .*does not have 192\.0\.2\.1/);
   expect(await textOf('127.0.0.2', '127.0.0.1', [])).toMatch(/^error: .*--listen 0\.0\.0\.0/);
   expect(await textOf('127.0.0.1', '127.0.0.1', [])).toMatch(/^ok/);
 });
 
-test('a port of etcd that is in use is named before anything changes', async () => {
+test('reports an etcd port that is in use before anything changes', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();

@@ -39,8 +39,8 @@ const parts = { node: 'pve2', own, cluster };
 const merged = (path: string) =>
   sharedDocuments(parts, plan().renames).find((write) => write.path === path)?.text ?? '';
 
-describe('the plan of a join', () => {
-  it('gives stopped guests free VMIDs, and others new names', () => {
+describe('planJoin', () => {
+  it('assigns free VMIDs to stopped guests and renames conflicting storages, jobs and groups', () => {
     const { renames, blockers } = plan();
     expect(blockers).toEqual([]);
     expect([...renames.vmids]).toEqual([[100, 102]]);
@@ -49,7 +49,7 @@ describe('the plan of a join', () => {
     expect([...renames.groups]).toEqual([['ops', 'ops-pve2']]);
   });
 
-  it('names each conflict with its resolution', () => {
+  it('describes each conflict and its resolution', () => {
     const text = plan().conflicts.map(String).join('\n');
     for (const part of ['VMID 100 (shop)', 'gets VMID 102', "'backup-pve2'", "'ann@pve'", "'nightly-pve2'"])
       expect(text).toContain(part);
@@ -58,12 +58,12 @@ describe('the plan of a join', () => {
     expect(plan().notes.map(String).join()).toContain("Pool 'web'");
   });
 
-  it('does not touch a running guest', () => {
+  it('blocks the join if a guest with a conflicting VMID is running', () => {
     expect(plan(true).blockers.map(String).join()).toContain('shut it down');
     expect(plan(true).renames.vmids.size).toBe(0);
   });
 
-  it('finds nothing wrong with a new node', () => {
+  it('reports no problems for a freshly installed node', () => {
     const fresh = documents({
       'storage.cfg': local,
       'user.cfg': 'user:admin@pve:1:0:::::\nacl:1:/:admin@pve:Administrator:\n',
@@ -76,8 +76,8 @@ describe('the plan of a join', () => {
   });
 });
 
-describe('what a node brings along', () => {
-  it('its guests under their new numbers and storages', () => {
+describe('merging the config of a joining node', () => {
+  it("writes the node's guests with their new VMIDs and storage names", () => {
     const writes = new Map(
       ownDocuments(parts, plan().renames)
         .flat()
@@ -94,12 +94,12 @@ describe('what a node brings along', () => {
     expect(writes.get('nodes/pve2/qemu-server/102.conf')).toContain('scsi0: backup-pve2:100/vm-100-disk-0');
   });
 
-  it('storages: those of the node only there, a shared name also here', () => {
+  it("restricts the node's own storages to it and adds it to storages that both sides have", () => {
     expect(merged('storage.cfg')).toMatch(/dir: local\n(\t.*\n)*\tnodes pve1,pve2\n/);
     expect(merged('storage.cfg')).toMatch(/nfs: backup-pve2\n(\t.*\n)*\tnodes pve2\n/);
   });
 
-  it('users, and permissions only on its own guests', () => {
+  it("imports users but only the permissions on the node's own guests", () => {
     const text = merged('user.cfg');
     expect(text).toContain('user:bob@pve:');
     expect(text).toContain('group:ops-pve2:bob@pve:');
@@ -109,14 +109,14 @@ describe('what a node brings along', () => {
     expect(merged('priv/shadow.cfg')).toBe('bob:$5$bob:\n');
   });
 
-  it('jobs for its own guests, mappings beside those of the others', () => {
+  it('restricts imported jobs to the node and merges its mappings', () => {
     expect(merged('jobs.cfg')).toContain('vzdump: nightly-pve2\n\tvmid 102,200\n\tstorage backup-pve2\n');
     expect(merged('jobs.cfg')).toContain('\tnode pve2\n');
     expect(merged('mapping/usb.cfg')).toMatch(/node=pve1.*\n.*node=pve2/);
   });
 });
 
-it('storages are renamed in values, not in descriptions or addresses', () => {
+it('renames storages in volume IDs but not in descriptions or MAC addresses', () => {
   const storages = new Map([['AA', 'x']]);
   const text =
     '#AA:1\nnet0: virtio=AA:BB\nscsi0: AA:v,cache=none\ncicustom: user=AA:snippets/u\nvmstate: AA:s\n';
@@ -125,7 +125,7 @@ it('storages are renamed in values, not in descriptions or addresses', () => {
   );
 });
 
-it('volumes named after a VMID are found once, wherever they stand', () => {
+it('finds each volume named after a VMID once, in any section', () => {
   const text =
     'scsi0: local:100/vm-100-disk-0.qcow2,size=1G\nmp0: fast:subvol-100-disk-1,mp=/a\nide2: local:iso/a.iso\n[s]\nscsi0: local:100/vm-100-disk-0.qcow2\nvmstate: local:100/vm-100-state-s.raw\n';
   expect(volumesNamedAfter(text, 100)).toEqual([
@@ -135,16 +135,16 @@ it('volumes named after a VMID are found once, wherever they stand', () => {
   ]);
 });
 
-describe('preflight', () => {
+describe('preflight checks', () => {
   it.each([
     [0, 'ok'],
     [-5000, 'warning'],
     [40_000, 'error'],
-  ])('a clock that is %i ms ahead', (ahead, state) => {
+  ])('rates a clock offset of %i ms', (ahead, state) => {
     expect(checkClock(100_000 + ahead, 99_990, 100_010).state).toBe(state);
   });
 
-  it('says why the second node has no vote, and the way out', () => {
+  it('warns that a second node gets no vote and suggests a witness', () => {
     const node = { id: 1, address: '192.0.2.1', port: 8006, fingerprint: '', publicKey: '' };
     const members = { name: 'home', version: 1, nodes: { pve1: node } };
     expect(checkVotes(members, 'pve2', false)).toMatchObject({ state: 'warning' });

@@ -155,7 +155,7 @@ const each = async function* (parts: readonly IncrementPart[]) {
 };
 
 it.each(Array.from({ length: 8 }, (_, seed) => seed))(
-  'brings disks and snapshots to the other node, also when power fails (seed %i)',
+  'replicates disks and snapshots correctly despite power failures (seed %i)',
   async (seed) => {
     const roll = dice(seed + 1);
     const volids = ['local:a', 'local:b'];

@@ -49,22 +49,22 @@ const copy: Replica = {
   snapshots: [one, two],
 };
 
-it('knows the snapshots that are whole, the oldest first, by volumes that stand alone', () => {
+it('lists complete snapshots oldest first, using volume IDs without the clone base', () => {
   expect(replicaSnapshots(qemuKind, file, () => true)).toEqual([one, two]);
   expect(replicaSnapshots(qemuKind, file, (volid) => volid === disk)[1]).not.toHaveProperty('memory');
 });
 
-it('keeps what a copy has, and makes nothing of it again', () => {
+it('keeps an up-to-date replica unchanged', () => {
   expect(replicaFor(offer, copy, [])).toEqual(copy);
 });
 
-it('protects the disks of a copy while it gets a new volume', () => {
+it('keeps existing disks complete when a new volume is added', () => {
   const before = { ...copy, volumes: [disk], snapshots: [one] };
   const now = replicaFor(offer, before, ['two.vmstate']);
   expect(now).toMatchObject({ unfinished: [memory], snapshots: [one], moments: ['m'] });
 });
 
-it('lets the disks be compared when an old snapshot has to come again', () => {
+it('forces a disk comparison when an old snapshot must be sent again', () => {
   expect(replicaFor(offer, copy, ['two.vmstate'])).toMatchObject({ snapshots: [one], moments: [] });
   const { snapshots: _none, ...older } = copy;
   expect(replicaFor(offer, older, [])).toMatchObject({ snapshots: [], moments: [], unfinished: [] });
@@ -73,12 +73,12 @@ it('lets the disks be compared when an old snapshot has to come again', () => {
   expect(replicaFor(again, copy, [])).toMatchObject({ snapshots: [two], moments: ['m'] });
 });
 
-it('takes nothing for whole that an older node has left without a moment', () => {
+it('treats all volumes as unfinished if an older node recorded no point in time', () => {
   const begun: Replica = { vmid: 100, moments: [], volumes: [disk, memory] };
   expect(replicaFor(offer, begun, []).unfinished).toEqual([disk, memory]);
 });
 
-it('tells which snapshots a failed node has taken with it', () => {
+it('lists the snapshots that were lost with a failed node', () => {
   expect(lostSnapshots(qemuKind, file, copy)).toEqual(['half']);
   const last = { ...copy, snapshots: [one, { ...two, time: 3 }] };
   expect(lostSnapshots(qemuKind, file, last).sort()).toEqual(['half', 'two']);

@@ -29,7 +29,7 @@ const [hello, zzz] = [Buffer.from('hello'), Buffer.from('z'.repeat(40))];
 const uuid = Buffer.from('000102030405060708090a0b0c0d0e0f', 'hex');
 const hash = (data: Buffer) => sha256(data).toString('hex');
 
-test('blobs are those of Proxmox Backup Server, and damage is found', async () => {
+test('encodes blobs like Proxmox Backup Server and detects corruption', async () => {
   expect((await encodeBlob(hello)).toString('hex')).toBe('42ab3807be8370a186a6103668656c6c6f');
   const packed = Buffer.from('31b958426fb6a37fa94afe2128b52ffd2028450000107a7a01001f8005', 'hex');
   expect(await decodeBlob(packed)).toEqual(zzz);
@@ -43,7 +43,7 @@ test('blobs are those of Proxmox Backup Server, and damage is found', async () =
 
 const key = new DataKey(Buffer.from(Array.from({ length: 32 }, (_, place) => place)));
 
-test('keys, encrypted blobs and signatures are those of Proxmox Backup Server', async () => {
+test('matches Proxmox Backup Server for keys, encrypted blobs and signatures', async () => {
   expect(key.fingerprint.replaceAll(':', '')).toBe(
     '0eabd4460b6eb9ca345023dee2b778c790e54a1683b9659c0a57ae199090159b',
   );
@@ -80,7 +80,7 @@ test('keys, encrypted blobs and signatures are those of Proxmox Backup Server', 
   expect(manifest.signature).toBe('0b5c76a2bd60f75cd9985adb9173833457edc5af1098665d44695ce8191d0cb3');
 });
 
-test('an encrypted backup is found without its key, and read with it', async () => {
+test('lists an encrypted backup without its key but requires the key to read it', async () => {
   const made = await backUp(100, ['one', 'two'], 1000, key);
   await made.finish();
   expect(await listSnapshots(root)).toMatchObject([{ encrypted: key.fingerprint }]);
@@ -101,7 +101,7 @@ test('an encrypted backup is found without its key, and read with it', async () 
 
 const addedName = (text: string, by: DataKey) => hash(Buffer.concat([Buffer.from(text), by.idKey]));
 
-test('with a master key, each encrypted backup has a copy of its key that only the private key opens', async () => {
+test('stores a copy of the encryption key that the private master key can decrypt', async () => {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 3072 });
   const pem = publicKey.export({ type: 'spki', format: 'pem' }).toString();
   expect(parseMasterKey(Buffer.from(pem).toString('base64'))).toBe(pem);
@@ -120,7 +120,7 @@ test('with a master key, each encrypted backup has a copy of its key that only t
   expect(parseKeyFile(stdout).fingerprint).toBe(key.fingerprint);
 });
 
-test('an immutable backup stays, whatever its storage says later', async () => {
+test('keeps the immutability deadline of a backup after its manifest is updated', async () => {
   const store = new FolderDatastore(root, { immutableDays: 3 });
   const made = await store.begin({ type: 'ct', vmid: 100, time: 1000 });
   await made.finish();
@@ -129,7 +129,7 @@ test('an immutable backup stays, whatever its storage says later', async () => {
   expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 2 * 86_400);
 });
 
-test('indexes are those of Proxmox Backup Server', () => {
+test('encodes indexes like Proxmox Backup Server and detects truncation', () => {
   const disk = new FixedIndex(chunkSize + 5);
   disk.set(0, sha256(Buffer.alloc(chunkSize)));
   disk.set(1, sha256(hello));
@@ -148,7 +148,7 @@ test('indexes are those of Proxmox Backup Server', () => {
   }
 });
 
-test('an index survives its file', () => {
+test('round-trips fixed indexes of various sizes', () => {
   for (const size of [1, chunkSize - 1, chunkSize, chunkSize + 1, 17 * chunkSize + 4096]) {
     const index = new FixedIndex(size);
     for (let chunk = 0; chunk < index.count; chunk++)
@@ -181,7 +181,7 @@ const stored = async () => {
   return (await Promise.all(groups.map((one) => readdir(join(store.chunks, one))))).flat();
 };
 
-test('a backup has a manifest, and its parts are found by it', async () => {
+test('lists a backup once it is finished and reads its files through the manifest', async () => {
   const snapshot = await backUp(100, ['one', 'two']);
   expect(await listSnapshots(root)).toEqual([]);
   await snapshot.finish();
@@ -206,13 +206,13 @@ test('a backup has a manifest, and its parts are found by it', async () => {
   await expect(snapshot.store.read(hash(Buffer.from('one')))).rejects.toThrow(/is damaged/);
 });
 
-test('a clock that was set back makes no older backup', async () => {
+test('keeps backup timestamps increasing when the clock goes backwards', async () => {
   await (await backUp(100, ['one'], 5000)).finish();
   await (await backUp(100, ['one'], 3000)).finish();
   expect((await listSnapshots(root)).map(({ time }) => time)).toEqual([5000, 5001]);
 });
 
-test('a collection removes what no backup names, and nothing that a running one has counted on', async () => {
+test('garbage-collects unreferenced chunks but keeps those that a running backup relies on', async () => {
   const first = await backUp(100, ['shared', 'first']);
   await first.finish();
   await (await backUp(101, ['shared', 'second'])).finish();
@@ -234,7 +234,7 @@ test('a collection removes what no backup names, and nothing that a running one 
   expect(await running.store.collections()).toEqual([]);
 });
 
-test('what has been set aside is used again by a backup that needs it', async () => {
+test('restores a trashed chunk when a new backup needs it', async () => {
   const first = await backUp(100, ['one']);
   await first.finish();
   const holding = await backUp(101, ['two']);
@@ -247,14 +247,14 @@ test('what has been set aside is used again by a backup that needs it', async ()
   expect((await stored()).length).toBe(2);
 });
 
-test('a backup that has died gives way to the next one of its guest', async () => {
+test('discards an interrupted backup when the next backup of the guest starts', async () => {
   await backUp(100, ['lost']);
   await (await backUp(100, ['kept'], 2000)).finish();
   expect((await listSnapshots(root)).length).toBe(1);
   expect(await collect(root)).toMatchObject({ chunks: 1, waitsFor: [] });
 });
 
-test('a collection that cannot read an index removes nothing', async () => {
+test('deletes no chunks when garbage collection cannot read an index', async () => {
   const first = await backUp(100, ['one']);
   await first.finish();
   const second = await backUp(101, ['two']);

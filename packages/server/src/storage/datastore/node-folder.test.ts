@@ -24,7 +24,7 @@ afterEach(async () => {
 const signal = new AbortController().signal;
 const exclusive = () => Promise.reject(new Error('not here'));
 
-test('are the same there, encrypted or not, and nothing else can be read', async () => {
+test('copies an encrypted backup from another node, and denies other files and wrong keys', async () => {
   const key = DataKey.create();
   const made = await new FolderDatastore(join(root, 'one'), { key }).begin({
     type: 'ct',

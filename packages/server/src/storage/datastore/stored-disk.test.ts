@@ -8,7 +8,7 @@ import { zeroNames } from './folder-datastore.ts';
 import { chunkSize, FixedIndex, sha256 } from './index-file.ts';
 import { StoredDisk } from './stored-disk.ts';
 
-test('a stored disk is read at any place, its holes are known', async () => {
+test('serves reads at any offset and reports zero extents', async () => {
   const chunks = [Buffer.alloc(chunkSize, 1), Buffer.alloc(chunkSize), Buffer.from('the end')];
   const index = new FixedIndex(2 * chunkSize + 7);
   for (const [chunk, data] of chunks.entries()) index.set(chunk, sha256(data));

@@ -26,7 +26,7 @@ const owners = {
   pools: new Set(['tank']),
 };
 
-it('tells who uses a disk, and leaves out what is none', () => {
+it('reports the usage of each disk and skips loop and RAM devices', () => {
   const devices = [
     disk('/dev/sda', {
       model: 'SSD 870 ',
@@ -71,7 +71,7 @@ it('tells who uses a disk, and leaves out what is none', () => {
   expect(disksOf(devices, owners)[0]).toMatchObject({ model: 'SSD 870', serial: 'S1', gpt: true });
 });
 
-it('takes a disk for busy while anything stands on it', () => {
+it('treats a disk as busy while another device is stacked on it', () => {
   const open = disk('/dev/sda', {
     fstype: 'crypto_LUKS',
     children: [disk('/dev/mapper/secret', { type: 'crypt' })],
@@ -80,7 +80,7 @@ it('takes a disk for busy while anything stands on it', () => {
   expect([open, closed].map((one) => disksOf([one], owners).map(isBusy))).toEqual([[true], [false]]);
 });
 
-it('finds the name of a disk that says which one it is', async () => {
+it("prefers a stable by-id path with the disk's model and serial number", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-disks-'));
   const [disk, links] = [join(folder, 'sda'), join(folder, 'by-id')];
   await mkdir(links);
@@ -93,7 +93,7 @@ it('finds the name of a disk that says which one it is', async () => {
   await rm(folder, { recursive: true });
 });
 
-it('reads health and wear', () => {
+it('parses SMART health and wearout', () => {
   const attribute = {
     id: 177,
     name: 'Wear_Leveling_Count',

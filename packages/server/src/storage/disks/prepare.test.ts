@@ -11,11 +11,11 @@ it.each([
   ['mirror', 2, 'mirror /dev/sda /dev/sdb'],
   ['raid10', 4, 'mirror /dev/sda /dev/sdb mirror /dev/sdc /dev/sdd'],
   ['raidz2', 4, 'raidz2 /dev/sda /dev/sdb /dev/sdc /dev/sdd'],
-])('lays out %s over %d disks', (raidlevel, count, layout) => {
+])('builds the vdev layout for %s with %d disks', (raidlevel, count, layout) => {
   expect(poolLayout({ ...request, raidlevel, devices: disks(count) }).join(' ')).toBe(layout);
 });
 
-it('lays out draid with its data disks and spares', () => {
+it('includes the data disk and spare counts in a dRAID layout', () => {
   const devices = disks(6);
   const layout = poolLayout({ ...request, raidlevel: 'draid2', devices, draid: 'data=3,spares=1' });
   expect(layout[0]).toBe('draid2:3d:1s');
@@ -26,20 +26,20 @@ it.each([
   ['raidz3', 4],
   ['raid10', 5],
   ['single', 2],
-])('refuses %s over %d disks', (raidlevel, count) => {
+])('rejects %s with %d disks', (raidlevel, count) => {
   expect(() => poolLayout({ ...request, raidlevel, devices: disks(count) })).toThrow(/disk/);
 });
 
-it('refuses a disk that is named twice', () => {
+it('rejects a disk that is listed twice', () => {
   const devices = ['/dev/sda', '/dev/sda'];
   expect(() => poolLayout({ ...request, raidlevel: 'mirror', devices })).toThrow(/different/);
 });
 
-it('names units of systemd by their path', () => {
+it('derives an escaped systemd unit name from the mount point', () => {
   expect(mountUnitName('/mnt/pve/my-disk')).toBe('mnt-pve-my\\x2ddisk.mount');
 });
 
-it('reads the state of a pool', () => {
+it('parses zpool status output into a device tree', () => {
   const text = `  pool: tank
  state: DEGRADED
 status: One or more devices could not be used because the label is missing or

@@ -4,7 +4,7 @@ import { createFlatDriver, type FlatBackend } from './block-base.ts';
 
 const gib = 1024 ** 3;
 
-it('makes many volumes at once with one attempt each', async () => {
+it('allocates many volumes concurrently with one attempt each', async () => {
   const files: string[] = [];
   let attempts = 0;
   const backend: FlatBackend = {

@@ -59,7 +59,7 @@ const host: DriverHost = {
   exclusive: (_name, work) => work(),
 };
 
-it('changes a shared volume group under a lock of the whole cluster', async () => {
+it('modifies a shared volume group only while holding the cluster lock', async () => {
   const steps: string[] = [];
   const exclusive: DriverHost['exclusive'] = async (name, work) => {
     await writeFile(join(folder, 'calls'), '');
@@ -87,19 +87,19 @@ async function makeAndRemove(driver: StorageDriver): Promise<void> {
   await driver.remove('vm-100-disk-0');
 }
 
-it('LVM-thin: a look and a change each', async () => {
+it('runs one query and one change per LVM-thin allocation or removal', async () => {
   await makeAndRemove(createLvmThinDriver(config('lvmthin', { vgname: 'data', thinpool: 'pool' }), host));
   expect((await calls()).map((call) => call.split(' ')[0])).toEqual(['lvs', 'lvcreate', 'lvs', 'lvremove']);
 });
 
-it('thin storages tell how much they have promised', async () => {
+it('reports the provisioned size of thin storages', async () => {
   const lvm = createLvmThinDriver(config('lvmthin', { vgname: 'data', thinpool: 'pool' }), host);
   expect(await lvm.status()).toMatchObject({ total: 8 * GiB, provisioned: GiB, metadata: 0.25 });
   const zfs = createZfsDriver(config('zfspool', { pool: 'tank', sparse: '1' }));
   expect(await zfs.status()).toMatchObject({ total: 9 * GiB, provisioned: GiB });
 });
 
-it('ZFS: a look and a change each', async () => {
+it('runs one query and one change per ZFS allocation or removal', async () => {
   await makeAndRemove(createZfsDriver(config('zfspool', { pool: 'tank', sparse: '1' })));
   expect(await calls()).toEqual(['zfs list', 'zfs create', 'zfs list', 'zfs destroy']);
 });

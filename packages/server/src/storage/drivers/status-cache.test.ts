@@ -4,7 +4,7 @@ import { KeptStatus } from './status-cache.ts';
 
 const times = { holds: 50, failureHolds: 50, patience: 20 };
 
-test('a server that does not answer holds nobody up, and is noticed when it is back', async () => {
+test('does not block on an unresponsive server and detects when it recovers', async () => {
   let asked = 0;
   let isBack = false;
   const status = new KeptStatus(async () => {

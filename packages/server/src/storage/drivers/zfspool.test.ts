@@ -42,14 +42,14 @@ afterEach(async () => {
 const changes = async () =>
   (await readFile(join(folder, 'calls'), 'utf8')).split('\n').filter((call) => /^(clone|destroy)/.test(call));
 
-it("gives a clone the quota and the file attributes of its base's files", async () => {
+it('gives a cloned subvolume the quota of its base and the ACL and xattr options', async () => {
   expect(await driver.linkedClone('basevol-100-disk-0', 101)).toBe('basevol-100-disk-0/subvol-101-disk-0');
   expect(await changes()).toEqual([
     `clone -o acltype=posixacl -o xattr=sa -o refquota=${gib} tank/basevol-100-disk-0@__base__ tank/subvol-101-disk-0`,
   ]);
 });
 
-it('removes a volume that is in use for a moment', async () => {
+it('retries removing a volume that is temporarily busy', async () => {
   await driver.remove('vm-100-disk-1');
   expect(await changes()).toEqual(Array(2).fill('destroy -r tank/vm-100-disk-1'));
 });

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { withNewImage } from './image-server.ts';
 
 // /dev/shm covers the case with no backing disk, where early writeback is not possible.
-test.each(['/var/tmp', '/dev/shm'])('pieces of any size and place arrive in %s', async (place) => {
+test.each(['/var/tmp', '/dev/shm'])('writes data of any size and offset to an image in %s', async (place) => {
   const folder = await mkdtemp(join(place, 'ryokan-image-'));
   const filename = join(folder, 'disk.raw');
   const size = 3 * 1024 ** 2 + 512;

@@ -37,7 +37,7 @@ async function demandBytes(target: ImageSource, offset: number, byte: number): P
 }
 
 describe('imageOptions', () => {
-  it('doubles commas, so that no value can bring an option in', () => {
+  it('escapes commas so that a value cannot inject an option', () => {
     const source = { driver: 'file', filename: '/a,file.locking=off', 'x-check': true } as const;
     expect(imageOptions({ source, format: 'raw' })).toBe(
       'driver=raw,file.driver=file,file.filename=/a,,file.locking=off,file.x-check=on',
@@ -51,7 +51,7 @@ describe('fillImage', () => {
     ['qcow2', 'raw'],
     ['qcow2', 'vmdk'],
     ['vmdk', 'qcow2'],
-  ])('copies %s to %s and keeps holes', async (fromFormat, toFormat) => {
+  ])('copies %s to %s and preserves holes', async (fromFormat, toFormat) => {
     const from = await image(`from,${fromFormat}-${toFormat}`, fromFormat, 64 * MiB);
     const to = await image(`to-${fromFormat}-${toFormat}`, toFormat, 64 * MiB);
     await write(from, 32 * MiB, 0xa7);
@@ -63,7 +63,7 @@ describe('fillImage', () => {
     expect(seen.at(-1)).toBe(1);
   });
 
-  it('overwrites what a target holds that does not read as zeros', async () => {
+  it('overwrites existing data in a target that is not zeroed', async () => {
     const from = await image('sparse.raw', 'raw');
     const to = await image('used.raw', 'raw');
     await write(to, MiB, 0x99);
@@ -71,7 +71,7 @@ describe('fillImage', () => {
     await demandBytes(to, MiB, 0);
   });
 
-  it('copies the state of a snapshot, also while somebody has the image open', async () => {
+  it('copies a snapshot when the image is marked as in use', async () => {
     const from = await image('snap.qcow2', 'qcow2');
     await write(from, 0, 1);
     await imageSnapshot('create', pathOf(from), 'before');
@@ -82,7 +82,7 @@ describe('fillImage', () => {
     await demandBytes(from, 0, 2);
   });
 
-  it('ends at once when it is aborted, and keeps to a limit until then', async () => {
+  it('respects the rate limit and stops promptly when aborted', async () => {
     const from = await image('long.raw', 'raw', 32 * MiB);
     for (let at = 0; at < 32; at += 1) await write(from, at * MiB, 0x33);
     const to = await image('slow.raw', 'raw', 32 * MiB);

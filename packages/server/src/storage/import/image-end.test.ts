@@ -24,7 +24,7 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 const endOf = (path: string, format: ImportableFormat) =>
   withImageBytes(path, undefined, (image) => missingEnd(image, format));
 
-describe('missingEnd', () => {
+describe('detectTruncation', () => {
   it.each<[ImportableFormat, string, string[]]>([
     ['qcow2', 'qcow2', []],
     ['qcow2', 'qcow2', ['-o', 'compat=0.10,cluster_size=4k']],
@@ -36,7 +36,7 @@ describe('missingEnd', () => {
     ['vdi', 'vdi', ['-o', 'static=on']],
     ['vhd', 'vpc', ['-o', 'force_size=on']],
     ['vhdx', 'vhdx', []],
-  ])('of %s (%s %j)', async (format, driver, options) => {
+  ])('detects truncation of a %s image (%s %j)', async (format, driver, options) => {
     const path = at(`image.${format}`);
     await run('qemu-img', ['convert', '-f', 'raw', '-O', driver, ...options, at('disk.raw'), path]);
     const { size } = await stat(path);
@@ -54,7 +54,7 @@ describe('missingEnd', () => {
     }
   });
 
-  it('of a raw disk is what its partition table says', async () => {
+  it('derives the expected size of a raw disk from its partition table', async () => {
     const path = at('parted.raw');
     const head = Buffer.alloc(1024);
     head.write('EFI PART', 512, 'latin1');
@@ -71,7 +71,7 @@ describe('missingEnd', () => {
     expect(await endOf(path, 'raw')).toBe(4 * MiB);
   });
 
-  it('is not read out of the boot code of a file system, nor of noise', async () => {
+  it('does not mistake file system boot code or garbage for a partition table', async () => {
     const floppy = bootSector(0x77777777, 0x77777777);
     floppy.write('FAT12   ', 54, 'latin1');
     await writeFile(at('floppy.img'), floppy);
@@ -80,7 +80,7 @@ describe('missingEnd', () => {
     expect(await endOf(at('noise'), 'raw')).toBeUndefined();
   });
 
-  it('takes no time for tables that lead round in circles', async () => {
+  it('finishes quickly on a qcow2 image with circular table references', async () => {
     await run('qemu-img', ['create', '-q', '-f', 'qcow2', at('circle.qcow2'), '1T']);
     const file = await open(at('circle.qcow2'), 'r+');
     // Write an L1 table with 2 million entries that all point to the same offset.

@@ -41,7 +41,7 @@ async function contentOf(path: string, { offset, size }: TarMember): Promise<str
 }
 
 describe('readTarIndex', () => {
-  it.each([['ustar'], ['gnu'], ['pax']])('reads %s', async (format) => {
+  it.each([['ustar'], ['gnu'], ['pax']])('reads the %s format', async (format) => {
     const files = format === 'ustar' ? ['a.ovf', 'b.vmdk'] : ['a.ovf', longName, 'b.vmdk'];
     const path = tar([`--format=${format}`], files);
     const members = await index(path);
@@ -49,7 +49,7 @@ describe('readTarIndex', () => {
     for (const member of members) expect(await contentOf(path, member)).toBe(`content of ${member.name}`);
   });
 
-  it('reads sizes beyond 8 GiB, which GNU tar writes in binary', async () => {
+  it("reads sizes above 8 GiB in GNU tar's binary encoding", async () => {
     const size = 9 * 1024 ** 3;
     const path = join(folder, 'large.tar');
     const header = headerOf('big.vmdk');
@@ -62,7 +62,7 @@ describe('readTarIndex', () => {
     await file.close();
   });
 
-  it('takes off the one folder of an archive, and what macOS adds', async () => {
+  it('strips a single top-level directory and skips macOS metadata files', async () => {
     mkdirSync(join(folder, 'Web (1)'));
     for (const name of ['a.ovf', 'b.vmdk', '._a.ovf', '.DS_Store'])
       writeFileSync(join(folder, 'Web (1)', name), `content of ${name}`);
@@ -87,7 +87,7 @@ describe('readTarIndex', () => {
     ['a name with a comma', { name: 'a,format=raw.vmdk' }, /not a plain file name/],
     ['a size beyond the file', { size: 10_000 }, /truncated: it ends at offset 1536, .* to offset 10512/],
     ['a checksum that is wrong', { checksum: 1 }, /not a tar archive/],
-  ])('refuses %s', async (_what, change, problem) => {
+  ])('rejects %s', async (_what, change, problem) => {
     const path = join(folder, 'evil.tar');
     const { name = 'a.vmdk', type = '0', size = 0, checksum } = change;
     const header = sealed(headerOf(name, type, size));
@@ -96,7 +96,7 @@ describe('readTarIndex', () => {
     await expect(index(path)).rejects.toThrow(problem);
   });
 
-  it('refuses two files of one name, no file at all, and thousands', async () => {
+  it('rejects duplicate names, empty archives and more than 500 files', async () => {
     const path = join(folder, 'many.tar');
     const one = sealed(headerOf('a.vmdk'));
     writeFileSync(path, Buffer.concat([one, one, Buffer.alloc(1024)]));
@@ -124,38 +124,41 @@ function sealed(header: Buffer): Buffer {
   return header;
 }
 
-describe('the manifest', () => {
+describe('OVA manifest', () => {
   const digest = (text: string, algorithm = 'sha256') => createHash(algorithm).update(text).digest('hex');
 
-  it.each([['sha1'], ['sha256'], ['sha512']])('with %s', async (algorithm) => {
-    const path = tar(['--format=ustar'], ['a.ovf', 'b.vmdk']);
-    const members = await index(path);
-    const line = (name: string, text: string) =>
-      `${algorithm.toUpperCase()}(${name})= ${digest(text, algorithm)}\r\n`;
-    const right = parseManifest(line('a.ovf', 'content of a.ovf') + line('b.vmdk', 'content of b.vmdk'));
-    let last = 0;
-    await compareWithManifest(path, members, right, { onProgress: (fraction) => (last = fraction) });
-    expect(last).toBe(1);
-    const wrong = parseManifest(line('a.ovf', 'content of a.ovf') + line('b.vmdk', 'else'));
-    await expect(compareWithManifest(path, members, wrong)).rejects.toThrow(
-      /'b.vmdk' does not match its sha/,
-    );
-    await compareWithManifest(path, members, wrong, { only: ['a.ovf'] });
-    const missing = parseManifest(line('c.vmdk', 'x'));
-    await expect(compareWithManifest(path, members, missing)).rejects.toThrow(
-      /does not contain 'c.vmdk', which is listed/,
-    );
-  });
+  it.each([['sha1'], ['sha256'], ['sha512']])(
+    'verifies %s checksums and reports mismatched or missing files',
+    async (algorithm) => {
+      const path = tar(['--format=ustar'], ['a.ovf', 'b.vmdk']);
+      const members = await index(path);
+      const line = (name: string, text: string) =>
+        `${algorithm.toUpperCase()}(${name})= ${digest(text, algorithm)}\r\n`;
+      const right = parseManifest(line('a.ovf', 'content of a.ovf') + line('b.vmdk', 'content of b.vmdk'));
+      let last = 0;
+      await compareWithManifest(path, members, right, { onProgress: (fraction) => (last = fraction) });
+      expect(last).toBe(1);
+      const wrong = parseManifest(line('a.ovf', 'content of a.ovf') + line('b.vmdk', 'else'));
+      await expect(compareWithManifest(path, members, wrong)).rejects.toThrow(
+        /'b.vmdk' does not match its sha/,
+      );
+      await compareWithManifest(path, members, wrong, { only: ['a.ovf'] });
+      const missing = parseManifest(line('c.vmdk', 'x'));
+      await expect(compareWithManifest(path, members, missing)).rejects.toThrow(
+        /does not contain 'c.vmdk', which is listed/,
+      );
+    },
+  );
 
   it.each([
     ['SHA2-256(a.vmdk)= 0A', 'a.vmdk', 'sha256'],
     ['SHA2-512(disk (1).vmdk)= 0a', 'disk (1).vmdk', 'sha512'],
     ['sha-1 (./web/b.ovf) = 0a', 'b.ovf', 'sha1'],
-  ])('reads %s', (line, name, algorithm) => {
+  ])('parses the line %s', (line, name, algorithm) => {
     expect([...parseManifest(line)]).toEqual([[name, { algorithm, digest: '0a' }]]);
   });
 
-  it.each(['MD5(a)= 00', 'SHA256(a) 00', 'hello'])('refuses %s', (text) => {
+  it.each(['MD5(a)= 00', 'SHA256(a) 00', 'hello'])('rejects the line %s', (text) => {
     expect(() => parseManifest(text)).toThrow(/Line 1 of the OVA manifest is invalid/);
   });
 });

@@ -46,11 +46,11 @@ async function sent(bytes: Buffer): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-it('sends a disk in order, whatever is read first', async () => {
+it('sends a disk in order even if reads complete out of order', async () => {
   expect((await sent(content())).equals(content())).toBe(true);
 });
 
-it('writes data where it was, and leaves holes where a new disk has them', async () => {
+it('writes data at the right offsets and skips zeros on a zeroed disk', async () => {
   const target = Buffer.alloc(content().length);
   const disk = diskOf(target);
   const input = new ByteReader(Readable.from([content()]));
@@ -59,14 +59,14 @@ it('writes data where it was, and leaves holes where a new disk has them', async
   expect(disk.written.reduce((sum, [, length]) => sum + length, 0)).toBeLessThan(256 * KiB);
 });
 
-it('overwrites what an old disk holds', async () => {
+it('overwrites existing data on a disk that is not zeroed', async () => {
   const target = Buffer.alloc(content().length, 0xff);
   const input = new ByteReader(Readable.from([content()]));
   await receiveDisk(input, diskOf(target), { size: target.length, zeroed: false, signal });
   expect(target.equals(content())).toBe(true);
 });
 
-it('refuses a stream that ends early, and one that has no size', async () => {
+it('rejects a truncated stream and an invalid size header', async () => {
   const short = new ByteReader(Readable.from([Buffer.alloc(MiB)]));
   const work = receiveDisk(short, diskOf(Buffer.alloc(2 * MiB)), { size: 2 * MiB, zeroed: true, signal });
   await expect(work).rejects.toMatchObject({ code: 'failed' });
@@ -76,7 +76,7 @@ it('refuses a stream that ends early, and one that has no size', async () => {
   await expect(read(Buffer.alloc(8, 0xff))).rejects.toMatchObject({ code: 'failed' });
 });
 
-it('finds ranges of zeros', () => {
+it('splits a buffer into zero and data ranges', () => {
   const part = Buffer.alloc(256 * KiB);
   part[130 * KiB] = 1;
   expect(pieces(part)).toEqual([

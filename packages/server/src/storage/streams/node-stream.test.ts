@@ -5,7 +5,7 @@ import { offerStream, openStream } from './node-stream.ts';
 
 const { signal } = new AbortController();
 
-it('brings all bytes to who has the key', async () => {
+it('delivers all bytes to a client that has the key', async () => {
   const offer = await offerStream('127.0.0.1');
   const parts = Array.from({ length: 40 }, (_, index) => Buffer.alloc(300_000, index));
   const sent = offer.send(async (sink) => {
@@ -17,7 +17,7 @@ it('brings all bytes to who has the key', async () => {
   expect(Buffer.concat(received).equals(Buffer.concat(parts))).toBe(true);
 });
 
-it('gives nothing to anybody else, and waits on', async () => {
+it('rejects clients without the key and keeps listening', async () => {
   const offer = await offerStream('127.0.0.1');
   const sent = offer.send((sink) => sink(Buffer.from('secret')), signal);
   await expect(openStream({ ...offer, key: '00'.repeat(32) }, signal)).rejects.toThrow();
@@ -30,7 +30,7 @@ it('gives nothing to anybody else, and waits on', async () => {
   expect(text).toBe('secret');
 });
 
-it('fails when the other node goes before the end', async () => {
+it('fails if the peer disconnects before the end of the stream', async () => {
   const offer = await offerStream('127.0.0.1');
   const sent = offer.send(async (sink) => {
     for (;;) await sink(Buffer.alloc(1024 ** 2));

@@ -12,7 +12,7 @@ const host: BuildHost = {
 const plan = (params: Partial<BuildParams>, on = host) =>
   planBuild({ storage: 'local', distribution: 'debian', ...params }, on, '20260131');
 
-it("takes the node's own release and mirror, where it is the same distribution", () => {
+it("defaults to the node's release and mirror when building the same distribution", () => {
   const made = plan({});
   expect(made.filename).toBe('debian-bookworm_20260131_amd64.tar.zst');
   expect(made.sources).toEqual([
@@ -26,7 +26,7 @@ it("takes the node's own release and mirror, where it is the same distribution",
   expect(args).toContain('--force-check-gpg');
 });
 
-it('knows where another distribution is, and how to build what is newer than debootstrap', () => {
+it('uses the default mirror of another distribution and a fallback script for unknown suites', () => {
   const ubuntu = plan({ distribution: 'ubuntu' });
   expect(ubuntu.arguments('/tree').slice(-4)).toEqual([
     ...['noble', '/tree', 'http://archive.ubuntu.com/ubuntu', 'gutsy'],
@@ -38,12 +38,12 @@ it('knows where another distribution is, and how to build what is newer than deb
   expect(plan({ suite: 'sid' }).sources).toHaveLength(1);
 });
 
-it('builds only what the node can run', () => {
+it('rejects an architecture that the node cannot run', () => {
   expect(plan({ arch: 'i386' }).filename).toContain('_i386.');
   expect(() => plan({ arch: 'arm64' })).toThrow(ParameterError);
 });
 
-it('follows debootstrap', () => {
+it('derives increasing progress from the debootstrap output', () => {
   const progress = new BuildProgress();
   expect(progress.take('I: Checking component main on http://mirror.example')).toBeUndefined();
   const lines = ['Retrieving libc6 2.36', 'Validating libc6 2.36', 'Unpacking libc6:amd64...'];
@@ -55,7 +55,7 @@ it('follows debootstrap', () => {
   expect(fractions.at(-1)).toBeLessThanOrEqual(0.9);
 });
 
-it('says what to do about an error', () => {
+it('turns debootstrap errors into actionable messages', () => {
   const because = (line: string) =>
     String(buildFailure(plan({ suite: 'nosuch' }), ['I: Retrieving x', line]));
   expect(because('E: Failed getting release file http://mirror.example/debian/dists/nosuch/Release')).toMatch(

@@ -8,7 +8,7 @@ import { type Bench, fails, fileNames, MiB } from './conformance-bench.ts';
 /** `getBench` returns the storage for the current test. */
 export function fileChecks(at: () => Bench): void {
   describe('files', () => {
-    it('are taken in, shown and removed for each declared content', async () => {
+    it('adopts, lists and removes a file of each supported content type', async () => {
       const bench = at();
       for (const content of bench.contents()) {
         const path = await bench.source('12345');
@@ -22,7 +22,7 @@ export function fileChecks(at: () => Bench): void {
       }
     });
 
-    it('are refused for content that is not declared, and for images', async () => {
+    it('rejects unsupported content types and images', async () => {
       const bench = at();
       for (const content of [...fileContents, 'images', 'rootdir'] as const) {
         if (bench.contents().includes(content as FileContent)) continue;
@@ -32,7 +32,7 @@ export function fileChecks(at: () => Bench): void {
       }
     });
 
-    it('do not replace what is there', async () => {
+    it('does not overwrite an existing file', async () => {
       const bench = at();
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
@@ -43,7 +43,7 @@ export function fileChecks(at: () => Bench): void {
       }
     });
 
-    it('of one name are taken once when two arrive at once', async () => {
+    it('accepts only one of two concurrent files with the same name', async () => {
       const bench = at();
       const content = bench.contents()[0];
       if (!content) return;
@@ -56,7 +56,7 @@ export function fileChecks(at: () => Bench): void {
       expect(await bench.driver.list({ content })).toHaveLength(1);
     });
 
-    it('refuse names that could lead elsewhere or that clients could not say', async () => {
+    it('rejects path traversal and other invalid file names', async () => {
       const bench = at();
       const names = [
         '../x.iso',
@@ -82,7 +82,7 @@ export function fileChecks(at: () => Bench): void {
       }
     });
 
-    it('need a source', async () => {
+    it('fails if the source file does not exist', async () => {
       const bench = at();
       const content = bench.contents()[0];
       if (!content) return;
@@ -92,7 +92,7 @@ export function fileChecks(at: () => Bench): void {
       expect(await bench.driver.list({ content })).toEqual([]);
     });
 
-    it('have no snapshots, sizes to change or clones', async () => {
+    it('rejects resizing a file, snapshotting it or converting it to a base image', async () => {
       const bench = at();
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
@@ -102,7 +102,7 @@ export function fileChecks(at: () => Bench): void {
       }
     });
 
-    it('carry notes and protection where declared', async () => {
+    it('stores notes and protection for content types that support them', async () => {
       const bench = at();
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
@@ -126,7 +126,7 @@ export function fileChecks(at: () => Bench): void {
       }
     });
 
-    it('of backups know their owner and their time', async () => {
+    it('reports the VMID and creation time of a backup', async () => {
       const bench = at();
       if (!bench.driver.capabilities.content.includes('backup')) return;
       const volume = await bench.adopt('backup');

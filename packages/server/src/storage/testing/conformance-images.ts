@@ -17,7 +17,7 @@ function isReachable({ driver }: Bench, volume: string): boolean {
 /** `getBench` returns the storage for the current test. */
 export function imageChecks(at: () => Bench): void {
   describe('images', () => {
-    it('are made, shown and removed in each declared format', async () => {
+    it('allocates, lists and removes an image in each supported format', async () => {
       const bench = at();
       for (const format of bench.driver.capabilities.imageFormats) {
         const volume = await bench.allocate(100, format);
@@ -32,7 +32,7 @@ export function imageChecks(at: () => Bench): void {
       }
     });
 
-    it('read as zeros and keep what is written', async () => {
+    it('keeps written data, and reads unwritten blocks as zeros on thin storage', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
       // Thick-provisioned volumes may contain stale data.
@@ -43,7 +43,7 @@ export function imageChecks(at: () => Bench): void {
       if (isEmpty) expect(await bench.subject.peek(volume, 2 * MiB)).toBe(0);
     });
 
-    it('get the next free number, also one that became free', async () => {
+    it('assigns the lowest free disk number, reusing numbers that were freed', async () => {
       const bench = at();
       const volumes = [await bench.allocate(100), await bench.allocate(100), await bench.allocate(100)];
       expect(volumes.map(diskNumber)).toEqual([0, 1, 2]);
@@ -52,7 +52,7 @@ export function imageChecks(at: () => Bench): void {
       expect(diskNumber(await bench.allocate(100))).toBe(1);
     });
 
-    it('get the name that was asked for, once', async () => {
+    it('uses the requested name and rejects it the second time', async () => {
       const bench = at();
       const named = nameLike(await bench.allocate(100), 'vm-100-cloudinit');
       const volume = await bench.driver.allocate({
@@ -69,7 +69,7 @@ export function imageChecks(at: () => Bench): void {
       expect(await bench.driver.list({ content: 'images' })).toHaveLength(2);
     });
 
-    it('have sizes in whole KiB, never less than asked', async () => {
+    it('rounds the size up to a multiple of 1 KiB', async () => {
       const bench = at();
       const volume = await bench.driver.allocate({ vmid: 100, format: bench.first(), size: 540_673 });
       const { size } = await bench.driver.info(volume);
@@ -78,7 +78,7 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it.each([0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 60])(
-      'refuse the size %d',
+      'rejects the size %d',
       async (size) => {
         const bench = at();
         if (size === 0 && bench.first() === 'subvol') return;
@@ -90,7 +90,7 @@ export function imageChecks(at: () => Bench): void {
       },
     );
 
-    it('that are subvolumes can do without a limit', async () => {
+    it('allocates a subvolume without a size limit and can set a limit later', async () => {
       const bench = at();
       if (!bench.driver.capabilities.imageFormats.includes('subvol')) return;
       const volume = await bench.driver.allocate({ vmid: 100, format: 'subvol', size: 0 });
@@ -99,7 +99,7 @@ export function imageChecks(at: () => Bench): void {
       expect((await bench.driver.info(volume)).size).toBe(8 * MiB);
     });
 
-    it('refuse formats that are not declared', async () => {
+    it('rejects unsupported formats', async () => {
       const bench = at();
       const all: VolumeFormat[] = ['raw', 'qcow2', 'vmdk', 'subvol', 'iso', 'ova'];
       for (const format of all) {
@@ -108,7 +108,7 @@ export function imageChecks(at: () => Bench): void {
       }
     });
 
-    it('refuse names that are not their own', async () => {
+    it('rejects names that are invalid or belong to another guest', async () => {
       const bench = at();
       const ending = extensionOf(await bench.allocate(100));
       const names = [
@@ -132,7 +132,7 @@ export function imageChecks(at: () => Bench): void {
       expect(await bench.driver.list()).toHaveLength(1);
     });
 
-    it('are larger than the storage only where space is taken when it is written', async () => {
+    it('allows an image larger than the storage only with thin provisioning', async () => {
       const bench = at();
       const { total } = await bench.driver.status();
       const make = (size: number) => bench.driver.allocate({ vmid: 100, format: bench.first(), size });
@@ -146,7 +146,7 @@ export function imageChecks(at: () => Bench): void {
         expect((await bench.driver.info(await make(larger))).size).toBeGreaterThanOrEqual(larger);
     });
 
-    it('never get the same name when many are made at once', async () => {
+    it('assigns unique names to concurrent allocations', async () => {
       const bench = at();
       const { other } = bench.subject;
       const makers = Array.from({ length: 64 }, (_, i) => (i % 2 ? other : bench.driver));
@@ -158,7 +158,7 @@ export function imageChecks(at: () => Bench): void {
       expect(await bench.driver.list()).toHaveLength(64);
     });
 
-    it('of one name are made once when two ask at once', async () => {
+    it('accepts only one of two concurrent allocations with the same name', async () => {
       const bench = at();
       const named = nameLike(await bench.allocate(100), 'vm-100-cloudinit');
       const request = { vmid: 100, format: bench.first(), size: MiB, name: named };
@@ -173,7 +173,7 @@ export function imageChecks(at: () => Bench): void {
   });
 
   describe('renaming', () => {
-    it('gives an image with its data to another guest, under the next free number', async () => {
+    it('moves an image and its data to another guest, using the next free disk number', async () => {
       const bench = at();
       for (const format of distinct(bench.driver.capabilities.imageFormats)) {
         const taken = await bench.allocate(200, format);
@@ -197,7 +197,7 @@ export function imageChecks(at: () => Bench): void {
       }
     });
 
-    it('takes the name that was asked for, unless it is taken or somebody else’s', async () => {
+    it('uses the requested name unless it is taken or belongs to another guest', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
       const wanted = nameLike(volume, 'vm-200-disk-7');
@@ -213,7 +213,7 @@ export function imageChecks(at: () => Bench): void {
       await fails('not-found', bench.driver.rename(renamed, 300));
     });
 
-    it('keeps a linked clone on its base, and leaves base images alone', async () => {
+    it('keeps a linked clone attached to its base and refuses to rename a base image', async () => {
       const bench = at();
       const format = bench.driver.capabilities.linkedClone[0];
       if (!format) return;
@@ -230,7 +230,7 @@ export function imageChecks(at: () => Bench): void {
       if (!alone) await fails('state', bench.driver.remove(base));
     });
 
-    it('gives different names when many come at once', async () => {
+    it('assigns unique names to concurrent renames', async () => {
       const bench = at();
       const volumes = await Promise.all(Array.from({ length: 6 }, () => bench.allocate(100)));
       const drivers = [bench.driver, bench.subject.other];
@@ -242,8 +242,8 @@ export function imageChecks(at: () => Bench): void {
     });
   });
 
-  describe('clones of snapshots', () => {
-    it('hold the state of the snapshot and need no base, or are not declared', async () => {
+  describe('snapshot clones', () => {
+    it('clones a snapshot without a base image, or reports it as unsupported', async () => {
       const bench = at();
       const { snapshot, snapshotClone } = bench.driver.capabilities;
       for (const format of snapshotClone) expect(snapshot).toContain(format);
@@ -264,7 +264,7 @@ export function imageChecks(at: () => Bench): void {
       }
     });
 
-    it('and copies of snapshots can be read by QEMU, where volumes can', async () => {
+    it('exposes a snapshot to QEMU if QEMU can open the volume', async () => {
       const bench = at();
       for (const format of distinct(bench.driver.capabilities.snapshot)) {
         const volume = await bench.allocate(100, format);
@@ -280,7 +280,7 @@ export function imageChecks(at: () => Bench): void {
   });
 
   describe('resizing', () => {
-    it('grows and keeps the data, or is not declared', async () => {
+    it('grows an image and keeps its data, or reports resizing as unsupported', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
       if (!bench.driver.capabilities.resize) {
@@ -299,7 +299,7 @@ export function imageChecks(at: () => Bench): void {
       expect((await bench.driver.info(volume)).size).toBe(8 * MiB);
     });
 
-    it('grows what a running guest has open', async () => {
+    it('grows an image that a running guest has open', async () => {
       const bench = at();
       const { driver, subject } = bench;
       for (const format of driver.capabilities.imageFormats) {
@@ -313,7 +313,7 @@ export function imageChecks(at: () => Bench): void {
       }
     });
 
-    it('in other formats works or is refused in words', async () => {
+    it('either grows each format or reports it as unsupported', async () => {
       const bench = at();
       for (const format of bench.driver.capabilities.imageFormats) {
         const volume = await bench.allocate(100, format);

@@ -7,8 +7,8 @@ import { type Bench, fails, MiB } from './conformance-bench.ts';
 
 /** `getBench` returns the storage for the current test. Its server must export at least two LUNs. */
 export function lunChecks(at: () => Bench): void {
-  describe('disks of a server', () => {
-    it('are shown with their sizes, also to other processes and after a new activation', async () => {
+  describe('LUNs', () => {
+    it('lists LUNs with their sizes, also from another process and after reactivation', async () => {
       const { driver, subject } = at();
       const disks = await driver.list();
       expect(disks.length).toBeGreaterThanOrEqual(2);
@@ -28,7 +28,7 @@ export function lunChecks(at: () => Bench): void {
       expect(await driver.status()).toEqual({ total, used: total, available: 0, active: true });
     });
 
-    it('keep what is written, each its own', async () => {
+    it('stores data separately on each LUN', async () => {
       const { driver, subject } = at();
       const [first, second] = (await driver.list()).map(({ name }) => name) as [string, string];
       await subject.poke(first, MiB, 0xab);
@@ -37,14 +37,14 @@ export function lunChecks(at: () => Bench): void {
       expect(await subject.peek(second, MiB)).toBe(0xcd);
     });
 
-    it('belong to no guest', async () => {
+    it('does not assign LUNs to any guest', async () => {
       const { driver } = at();
       expect(await driver.list({ vmid: 100 })).toEqual([]);
       expect(await driver.list({ content: 'iso' })).toEqual([]);
       expect(await driver.list({ content: 'images' })).toEqual(await driver.list());
     });
 
-    it('are neither made nor changed here', async () => {
+    it('refuses to allocate, remove or modify a LUN', async () => {
       const { driver } = at();
       const [disk] = await driver.list();
       const name = disk?.name ?? '';
@@ -57,7 +57,7 @@ export function lunChecks(at: () => Bench): void {
       expect(await driver.list()).toContainEqual(disk);
     });
 
-    it('that are not there are not found, and other names are refused', async () => {
+    it('reports a missing LUN as not found and rejects invalid names', async () => {
       const { driver } = at();
       await fails('not-found', driver.info('lun9999'));
       for (const bad of ['', '..', '/dev/sda', '100/vm-100-disk-0.raw', 'vm-100-disk-0', '0.0.1.../x']) {

@@ -43,7 +43,7 @@ async function peekAll(bench: Bench, volume: string): Promise<number[]> {
 /** `getBench` returns the storage for the current test. */
 export function snapshotChecks(at: () => Bench): void {
   describe('snapshots', () => {
-    it('are refused in formats that do not have them', async () => {
+    it('rejects snapshot operations on formats without snapshot support', async () => {
       const bench = at();
       for (const format of bench.driver.capabilities.imageFormats) {
         if (bench.driver.capabilities.snapshot.includes(format)) continue;
@@ -55,7 +55,7 @@ export function snapshotChecks(at: () => Bench): void {
       }
     });
 
-    it('keep a state, come back to it and go', async () => {
+    it('creates, rolls back to and deletes snapshots', async () => {
       const bench = at();
       for (const format of distinct(bench.driver.capabilities.snapshot)) {
         const volume = await bench.allocate(100, format);
@@ -86,25 +86,28 @@ export function snapshotChecks(at: () => Bench): void {
       }
     });
 
-    it.each(Object.keys(tree))('form a tree, of which %s can go', async (doomed) => {
-      const bench = at();
-      if (bench.driver.capabilities.rollbackToNewestOnly) return;
-      for (const format of distinct(bench.driver.capabilities.snapshot)) {
-        const volume = await makeTree(bench, format);
-        await bench.driver.snapshotDelete(volume, doomed);
-        expect(await bench.subject.peek(volume, 0)).toBe(9);
-        const kept = Object.entries(tree).filter(([name]) => name !== doomed);
-        expect((await bench.driver.snapshotList(volume)).sort()).toEqual(kept.map(([name]) => name).sort());
-        for (const [name, blocks] of kept) {
-          await bench.driver.snapshotRollback(volume, name);
-          expect([name, ...(await peekAll(bench, volume))]).toEqual([name, ...blocks]);
+    it.each(Object.keys(tree))(
+      'deletes %s from a snapshot tree without affecting the other snapshots',
+      async (doomed) => {
+        const bench = at();
+        if (bench.driver.capabilities.rollbackToNewestOnly) return;
+        for (const format of distinct(bench.driver.capabilities.snapshot)) {
+          const volume = await makeTree(bench, format);
+          await bench.driver.snapshotDelete(volume, doomed);
+          expect(await bench.subject.peek(volume, 0)).toBe(9);
+          const kept = Object.entries(tree).filter(([name]) => name !== doomed);
+          expect((await bench.driver.snapshotList(volume)).sort()).toEqual(kept.map(([name]) => name).sort());
+          for (const [name, blocks] of kept) {
+            await bench.driver.snapshotRollback(volume, name);
+            expect([name, ...(await peekAll(bench, volume))]).toEqual([name, ...blocks]);
+          }
+          await bench.driver.remove(volume);
+          expect(await bench.driver.list()).toEqual([]);
         }
-        await bench.driver.remove(volume);
-        expect(await bench.driver.list()).toEqual([]);
-      }
-    });
+      },
+    );
 
-    it('go one after the other, and the state stays', async () => {
+    it('keeps the current data when all snapshots are deleted one by one', async () => {
       const bench = at();
       if (bench.driver.capabilities.rollbackToNewestOnly) return;
       for (const format of distinct(bench.driver.capabilities.snapshot)) {
@@ -118,7 +121,7 @@ export function snapshotChecks(at: () => Bench): void {
       }
     });
 
-    it('of a linked clone leave it one', async () => {
+    it('keeps a linked clone attached to its base across snapshot operations', async () => {
       const bench = at();
       const { snapshot, linkedClone, independentClones } = bench.driver.capabilities;
       const format = snapshot.find((one) => linkedClone.includes(one) && !independentClones.includes(one));
@@ -136,12 +139,12 @@ export function snapshotChecks(at: () => Bench): void {
       await bench.driver.remove(base);
     });
 
-    it('are declared with who takes them while a guest runs', async () => {
+    it('provides layers if and only if it declares layer-based live snapshots', async () => {
       const { capabilities, layers } = at().driver;
       expect(layers !== undefined).toBe(capabilities.liveSnapshot === 'layers');
     });
 
-    it('bring the size back that the image had', async () => {
+    it('restores the previous image size on rollback', async () => {
       const bench = at();
       const format = bench.driver.capabilities.snapshot[0];
       if (!format || !bench.driver.capabilities.resize) return;
@@ -152,7 +155,7 @@ export function snapshotChecks(at: () => Bench): void {
       expect((await bench.driver.info(volume)).size).toBe(4 * MiB);
     });
 
-    it('refuse bad names and missing volumes', async () => {
+    it('rejects invalid snapshot names and missing volumes', async () => {
       const bench = at();
       const format = bench.driver.capabilities.snapshot[0];
       if (!format) return;
@@ -168,7 +171,7 @@ export function snapshotChecks(at: () => Bench): void {
   });
 
   describe('linked clones', () => {
-    it('are refused in formats that do not have them', async () => {
+    it('rejects formats without linked clone support', async () => {
       const bench = at();
       for (const format of bench.driver.capabilities.imageFormats) {
         if (bench.driver.capabilities.linkedClone.includes(format)) continue;
@@ -179,7 +182,7 @@ export function snapshotChecks(at: () => Bench): void {
       }
     });
 
-    it('rest on a base, which stays as long as they do unless they need it no more', async () => {
+    it('clones a base image and blocks its removal while clones depend on it', async () => {
       const bench = at();
       for (const format of distinct(bench.driver.capabilities.linkedClone)) {
         const volume = await bench.allocate(100, format);
@@ -218,7 +221,7 @@ export function snapshotChecks(at: () => Bench): void {
       }
     });
 
-    it('count the number of a base as taken', async () => {
+    it('does not reuse the disk number of a base image', async () => {
       const bench = at();
       const format = bench.driver.capabilities.linkedClone[0];
       if (!format) return;
@@ -226,7 +229,7 @@ export function snapshotChecks(at: () => Bench): void {
       expect(diskNumber(await bench.allocate(100, format))).toBe(1);
     });
 
-    it('need a base that is there', async () => {
+    it('fails if the base image does not exist', async () => {
       const bench = at();
       const format = bench.driver.capabilities.linkedClone[0];
       if (!format) return;

@@ -46,8 +46,8 @@ export function driverConformance(
 }
 
 function stateChecks(at: () => Bench): void {
-  describe('state', () => {
-    it('can be activated again, and again after a deactivation', async () => {
+  describe('activation and status', () => {
+    it('keeps its volumes across repeated activation and deactivation', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
       await bench.driver.activate();
@@ -57,7 +57,7 @@ function stateChecks(at: () => Bench): void {
       expect((await bench.driver.info(volume)).name).toBe(volume);
     });
 
-    it('says how much space there is', async () => {
+    it('reports total, used and available space', async () => {
       const bench = at();
       const { total, used, available, active } = await bench.driver.status();
       expect(active).toBe(true);
@@ -66,7 +66,7 @@ function stateChecks(at: () => Bench): void {
       expect(used + available).toBeLessThanOrEqual(total);
     });
 
-    it('declares at least one content type and a format for images', () => {
+    it('declares at least one content type and consistent image formats', () => {
       const bench = at();
       const { content, imageFormats, snapshot, linkedClone } = bench.driver.capabilities;
       expect(content.length).toBeGreaterThan(0);
@@ -77,8 +77,8 @@ function stateChecks(at: () => Bench): void {
 }
 
 function nameChecks(at: () => Bench): void {
-  describe('names', () => {
-    it('of volumes that are not there are not found, whatever is asked', async () => {
+  describe('volume names', () => {
+    it('reports a missing volume as not found on info, remove and resize', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
       await bench.driver.remove(volume);
@@ -87,7 +87,7 @@ function nameChecks(at: () => Bench): void {
       if (bench.driver.capabilities.resize) await fails('not-found', bench.driver.resize(volume, 8 * MiB));
     });
 
-    it('outside the grammar are refused before anything happens', async () => {
+    it('rejects malformed volume names', async () => {
       const bench = at();
       for (const bad of [
         '',
@@ -106,7 +106,7 @@ function nameChecks(at: () => Bench): void {
       }
     });
 
-    it('lead to a path where the bench.driver says so', async () => {
+    it('resolves a volume to a local path if the driver declares localPath', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
       if (bench.driver.capabilities.localPath) {
@@ -118,7 +118,7 @@ function nameChecks(at: () => Bench): void {
       } else await fails('unsupported', async () => bench.driver.path(volume));
     });
 
-    it('are seen by other processes', async () => {
+    it('makes new volumes visible to other processes', async () => {
       const bench = at();
       const volume = await bench.allocate(100);
       expect((await bench.subject.other.info(volume)).name).toBe(volume);
@@ -126,7 +126,7 @@ function nameChecks(at: () => Bench): void {
     });
   });
 
-  it('lists by content and by owner', async () => {
+  it('filters the volume list by content type and owner', async () => {
     const bench = at();
     const images = [await bench.allocate(100), await bench.allocate(101)];
     const files = [];

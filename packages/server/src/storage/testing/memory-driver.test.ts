@@ -15,7 +15,7 @@ async function subject(options: MemoryOptions = {}): Promise<ConformanceSubject>
   };
 }
 
-describe('memory', () => {
+describe('memory driver', () => {
   driverConformance('memory', () => subject());
   // The suite must also pass for a driver with minimal capabilities.
   driverConformance('memory, images only', () =>

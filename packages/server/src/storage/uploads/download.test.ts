@@ -28,15 +28,18 @@ describe('download', () => {
   const fetchTo = (path: string, more: Partial<Parameters<typeof download>[1]> = {}) =>
     download(base + path, { target: join(folder, 'file'), maxBytes: 10 ** 7, ...more });
 
-  it.each(['/good.iso', '/chunked.iso', '/to-good'])('fetches %s', async (path) => {
-    const hash = createHash('sha256');
-    const seen: (number | undefined)[] = [];
-    const size = await fetchTo(path, { hash, onProgress: (done, total) => seen.push(done, total) });
-    expect(size).toBe(file.length);
-    expect(hash.digest('hex')).toBe(sha256);
-    expect((await readFile(join(folder, 'file'))).equals(file)).toBe(true);
-    expect(seen).toContain(file.length);
-  });
+  it.each(['/good.iso', '/chunked.iso', '/to-good'])(
+    'downloads %s and reports its hash and progress',
+    async (path) => {
+      const hash = createHash('sha256');
+      const seen: (number | undefined)[] = [];
+      const size = await fetchTo(path, { hash, onProgress: (done, total) => seen.push(done, total) });
+      expect(size).toBe(file.length);
+      expect(hash.digest('hex')).toBe(sha256);
+      expect((await readFile(join(folder, 'file'))).equals(file)).toBe(true);
+      expect(seen).toContain(file.length);
+    },
+  );
 
   it.each([
     ['/missing', /responded with '404 Not Found' to http/],
@@ -50,13 +53,13 @@ describe('download', () => {
     ['/endless.iso', /or more, but only/],
     ['/silent.iso', /does not respond/],
     ['/mute.iso', /does not respond/],
-  ])('refuses %s', async (path, text) => {
+  ])('fails with a descriptive error for %s', async (path, text) => {
     // Use a short timeout only for the timeout cases, because the others can be slow on a busy machine.
     const silence = /^\/(silent|mute)/.test(path) ? 200 : 10_000;
     await expect(fetchTo(path, { silence })).rejects.toThrow(text);
   });
 
-  it('refuses other protocols, bad addresses and dead servers', async () => {
+  it('rejects unsupported protocols, invalid URLs and unreachable servers', async () => {
     const options = { target: join(folder, 'file'), maxBytes: 1000 };
     await expect(download('file:///etc/passwd', options)).rejects.toThrow(/Only HTTP/);
     await expect(download('http://', options)).rejects.toThrow(/not a valid URL/);
@@ -64,13 +67,13 @@ describe('download', () => {
     expect(await readdir(folder)).toEqual([]);
   });
 
-  it('never writes over a file', async () => {
+  it('does not overwrite an existing file', async () => {
     await writeFile(join(folder, 'file'), 'mine');
     await expect(fetchTo('/good.iso')).rejects.toThrow(/EEXIST/);
     expect(await readFile(join(folder, 'file'), 'utf8')).toBe('mine');
   });
 
-  it('stops when it is told to', async () => {
+  it('stops when the signal is aborted', async () => {
     const controller = new AbortController();
     const onProgress = (done: number) => done > 200_000 && controller.abort();
     await expect(
@@ -78,7 +81,7 @@ describe('download', () => {
     ).rejects.toThrow(/abort/i);
   });
 
-  it('keeps passwords out of its texts', async () => {
+  it('omits URL passwords from error messages', async () => {
     const url = `${base.replace('//', '//me:secret@')}/missing`;
     const error = await download(url, { target: join(folder, 'file'), maxBytes: 1 }).catch(
       (one: unknown) => one,
@@ -87,7 +90,7 @@ describe('download', () => {
     expect(String(error)).not.toMatch(/secret/);
   });
 
-  it('checks certificates unless told otherwise', async () => {
+  it('verifies TLS certificates unless verification is disabled', async () => {
     const [key, cert] = [join(folder, 'key.pem'), join(folder, 'cert.pem')];
     const subject = ['-subj', '/CN=localhost', '-days', '2', '-newkey', 'rsa:2048'];
     await run('openssl', ['req', '-x509', '-nodes', '-keyout', key, '-out', cert, ...subject]);
@@ -106,7 +109,7 @@ describe('download', () => {
   });
 });
 
-describe('metadata of an address', () => {
+describe('queryUrl', () => {
   it.each([
     ['/good.iso', { filename: 'good.iso', size: file.length, mimetype: 'application/x-iso' }],
     ['/to-good', { filename: 'good.iso', size: file.length, mimetype: 'application/x-iso' }],
@@ -114,17 +117,17 @@ describe('metadata of an address', () => {
     ['/named', { filename: 'a "b.iso', size: 7 }],
     ['/named-utf8', { filename: '日.iso' }],
     ['/evil-name', { filename: 'x' }],
-  ])('of %s', async (path, expected) => {
+  ])('returns the metadata of %s', async (path, expected) => {
     expect(await queryUrl(base + path)).toEqual(expected);
   });
 
-  it('is refused with the reason', async () => {
+  it('reports HTTP errors and redirect loops', async () => {
     await expect(queryUrl(`${base}/missing`)).rejects.toThrow(/404/);
     await expect(queryUrl(`${base}/loop`)).rejects.toThrow(/redirects/);
   });
 });
 
-describe('unpacking', () => {
+describe('unpack', () => {
   const packed = async (compression: 'gz' | 'bz2' | 'zst', data: Buffer) => {
     const source = join(folder, `file.${compression}`);
     await writeFile(join(folder, 'plain'), data);
@@ -135,18 +138,21 @@ describe('unpacking', () => {
     return source;
   };
 
-  it.each(['gz', 'bz2', 'zst'] as const)('reads %s, within a limit', async (compression) => {
-    const source = await packed(compression, file);
-    const target = join(folder, 'file');
-    await unpack(compression, source, target, { maxBytes: file.length });
-    expect((await readFile(target)).equals(file)).toBe(true);
-    await rm(target);
-    await expect(unpack(compression, source, target, { maxBytes: 100_000 })).rejects.toMatchObject({
-      code: 'no-space',
-    });
-  });
+  it.each(['gz', 'bz2', 'zst'] as const)(
+    'decompresses %s and enforces the size limit',
+    async (compression) => {
+      const source = await packed(compression, file);
+      const target = join(folder, 'file');
+      await unpack(compression, source, target, { maxBytes: file.length });
+      expect((await readFile(target)).equals(file)).toBe(true);
+      await rm(target);
+      await expect(unpack(compression, source, target, { maxBytes: 100_000 })).rejects.toMatchObject({
+        code: 'no-space',
+      });
+    },
+  );
 
-  it.each(['gz', 'bz2', 'zst'] as const)('refuses what is not %s', async (compression) => {
+  it.each(['gz', 'bz2', 'zst'] as const)('rejects invalid %s data', async (compression) => {
     const source = join(folder, `file.${compression}`);
     await writeFile(source, 'something else');
     const options = { maxBytes: 1000 };

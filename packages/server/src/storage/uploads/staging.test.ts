@@ -10,7 +10,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-test('a copy has every byte, however fast the first ones are read', async () => {
+test('copyFile copies every byte even if the first chunk is read immediately', async () => {
   const source = join(folder, 'source');
   const bytes = Buffer.from('content');
   await writeFile(source, bytes);

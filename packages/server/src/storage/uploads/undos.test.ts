@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-it('removes unfinished files, also twice', async () => {
+it('removes incomplete files and is idempotent', async () => {
   const staged = stagingPath(folder, '.raw');
   const received = join(folder, 'spool', 'pveupload-1');
   for (const path of [staged, received]) await writeFile(path, 'x');
@@ -34,14 +34,14 @@ it('removes unfinished files, also twice', async () => {
   expect(await readdir(join(folder, 'spool'))).toEqual([]);
 });
 
-it('removes nothing else', async () => {
+it('refuses to remove any other file', async () => {
   const path = join(folder, 'config.db');
   await writeFile(path, 'x');
   expect((await undos(path, join(folder, 'spool/../config.db')))[0]).toMatch(/is no unfinished file/);
   expect(await readdir(folder)).toContain('config.db');
 });
 
-it('takes the folder of a guest along that has no other image', async () => {
+it("removes a guest's image directory if it is left empty", async () => {
   const [alone, beside] = [join(folder, '100'), join(folder, '101')];
   for (const path of [alone, beside]) await mkdir(path);
   await writeFile(join(beside, 'vm-101-disk-0.raw'), '');

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { combinations, strokesOf } from './keys.ts';
 
 describe('strokesOf', () => {
-  it('presses shift for capitals and the upper signs of a US keyboard', () => {
+  it('holds shift for uppercase letters and shifted symbols of the US layout', () => {
     expect(strokesOf('aB1!')).toEqual([
       { keysym: 0x61, shift: false },
       { keysym: 0x42, shift: true },
@@ -10,7 +10,7 @@ describe('strokesOf', () => {
       { keysym: 0x21, shift: true },
     ]);
   });
-  it('makes one Return of each kind of line end, and drops control characters', () => {
+  it('maps each line ending to one Return and drops control characters', () => {
     expect(strokesOf('\r\n\n\t\x07')).toEqual([
       { keysym: 0xff0d, shift: false },
       { keysym: 0xff0d, shift: false },
@@ -22,8 +22,8 @@ describe('strokesOf', () => {
   });
 });
 
-describe('combinations', () => {
-  it('know the function keys', () => {
+describe('key combinations', () => {
+  it('include Ctrl+Alt+F2 with the correct keysyms', () => {
     const f2 = combinations.find((one) => one.name === 'Ctrl+Alt+F2');
     expect(f2?.keys.map((one) => one.keysym)).toEqual([0xffe3, 0xffe9, 0xffbf]);
   });

@@ -6,11 +6,11 @@ describe('terminal protocol', () => {
     expect(input('ls\r')).toBe('0:3:ls\r');
     expect(input('宿')).toBe('0:3:宿');
   });
-  it('greets, resizes', () => {
+  it('encodes the login and resize messages', () => {
     expect(hello('root@pam', 'PVEVNC:1')).toBe('root@pam:PVEVNC:1\n');
     expect(size(120, 40)).toBe('1:120:40:');
   });
-  it('takes what comes right behind the OK as output', () => {
+  it('returns the bytes after OK as output and rejects other greetings', () => {
     const bytes = new TextEncoder().encode('OKlogin: ');
     const { accepted, rest } = readGreeting(bytes);
     expect([accepted, new TextDecoder().decode(rest)]).toEqual([true, 'login: ']);

@@ -28,24 +28,24 @@ function at(address: string): Operation {
 }
 
 describe('operations', () => {
-  it('are those of the registry, and every one is found again by its address', () => {
+  it('match the method registry and can each be looked up by URL', () => {
     expect(operations.length).toBe(allMethods().length);
     for (const one of operations)
       expect(operationAt(operations, addressOf(one).slice('/api-docs/'.length))).toBe(one);
   });
-  it('are found whatever the case of the verb and a slash at the end; others are not', () => {
+  it('are looked up ignoring verb case and a trailing slash, and unknown URLs match nothing', () => {
     expect(at('get/nodes/{node}/qemu/').source.operationId).toBe('qemu.list');
     expect(operationAt(operations, 'GET/nodes/pve1/qemu')).toBeUndefined();
     expect(operationAt(operations, '')).toBeUndefined();
   });
-  it('stand in one area each; single ones below a node stand in that of the node', () => {
+  it('each belong to one area, with small node areas merged into "nodes"', () => {
     const areas = areasOf(operations);
     expect(areas.flatMap((area) => area.operations).length).toBe(operations.length);
     expect(areas.map((area) => area.name)).toContain('nodes/qemu');
     const dns = areas.find((area) => area.operations.includes(at('GET/nodes/{node}/dns')));
     expect(dns?.name).toBe('nodes');
   });
-  it('are found by all words of a text: path, description, command, in any order and case', () => {
+  it('are searched by path, description and command, ignoring word order and case', () => {
     const found = (text: string) => findOperations(operations, text).map((one) => one.source.operationId);
     expect(found('START qemu')).toContain('qemu.start');
     expect(found('qm  Start')).toContain('qemu.start');
@@ -58,14 +58,14 @@ describe('operations', () => {
 describe('parameters', () => {
   const create = parametersOf(at('POST/nodes/{node}/qemu'), document);
   const named = (name: string) => create.find((row) => row.name === name);
-  it('have those of the path first, then the required ones', () => {
+  it('list path parameters first, then required ones', () => {
     expect(create.slice(0, 3).map((row) => [row.name, row.place, row.required])).toEqual([
       ['node', 'path', true],
       ['vmid', 'body', true],
       [create[2]?.name, 'body', false],
     ]);
   });
-  it('show a numbered family once, with the fields of its property string but not their other names', () => {
+  it('show a numbered family once, with its property string fields but without aliases', () => {
     const netDevice = named('net[n]');
     expect(netDevice?.description).toMatch(/net0 to net31/);
     expect(netDevice?.form).toMatch(/^\[model=\]</);
@@ -75,7 +75,7 @@ describe('parameters', () => {
     expect(netDevice?.fields.map((row) => row.name)).not.toContain('e1000');
     expect(named('net0')).toBeUndefined();
   });
-  it('take limits and texts from shared components', () => {
+  it('resolve limits and common parameters from shared components', () => {
     expect(named('vmid')?.schema.anyOf?.[0]).toMatchObject({ type: 'integer', minimum: 100 });
     expect(create.slice(-2).map((row) => [row.name, row.place])).toEqual([
       ['dry-run', 'query'],
@@ -85,13 +85,13 @@ describe('parameters', () => {
   });
 });
 
-describe('results', () => {
-  it('are the rows of what a list holds', () => {
+describe('result schemas', () => {
+  it('list the item fields of an array result', () => {
     const schema = resultOf(at('GET/nodes/{node}/qemu'), document);
     expect(schema?.type).toBe('array');
     expect(rowsOf(schema ?? {}, document).map((row) => row.name)).toContain('vmid');
   });
-  it('end where a schema contains itself', () => {
+  it('stop expanding a recursive schema', () => {
     const loop = { paths: {}, components: { schemas: { A: { properties: { a: { $ref: '#/x/A' } } } } } };
     expect(rowsOf({ $ref: '#/x/A' }, loop).length).toBe(1);
   });
@@ -108,7 +108,7 @@ describe('examples', () => {
       pvesh: pveshExample(operation, parameters, around),
     };
   };
-  it('fill in what is known and quote for the shell', () => {
+  it('fill in known values and quote them for the shell', () => {
     expect(examples('POST/nodes/{node}/qemu')).toEqual({
       curl: [
         'curl https://192.0.2.1:8006/api2/json/nodes/pve1/qemu \\',
@@ -119,21 +119,21 @@ describe('examples', () => {
       pvesh: 'pvesh create /nodes/pve1/qemu --vmid 100',
     });
   });
-  it('name the method when curl would take another', () => {
+  it('add -X only when curl would default to a different method', () => {
     expect(examples('POST/nodes/{node}/qemu/{vmid}/status/start').curl).toMatch(/^curl -X POST https:/);
     expect(examples('DELETE/nodes/{node}/qemu/{vmid}').curl).toMatch(/^curl -X DELETE https:/);
     expect(examples('GET/version').curl).toMatch(/^curl https:/);
   });
-  it('use a ticket where a token is refused, and nothing where no login is needed', () => {
+  it('use a ticket when tokens are not allowed and no credentials for public endpoints', () => {
     expect(examples('POST/access/ticket').curl).not.toMatch(/Authorization|Cookie/);
     expect(examples('PUT/access/password').curl).toMatch(/PVEAuthCookie=\$TICKET[\s\S]*CSRFPreventionToken/);
   });
-  it('send a file as a form', () => {
+  it('send uploads as multipart form data', () => {
     const { curl, pvesh } = examples('POST/nodes/{node}/storage/{storage}/upload');
     expect(curl).toMatch(/-F content=iso \\\n {2}-F filename=@FILE$/);
     expect(pvesh).toBeUndefined();
   });
-  it('put what a GET needs into the query', () => {
+  it('put required GET parameters in the query string', () => {
     // Do not register this method, because other test files in the same process read the registry.
     const method = {
       id: 'test.query',

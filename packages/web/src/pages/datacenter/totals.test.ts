@@ -41,7 +41,7 @@ const rows: Resource[] = [
 ];
 
 describe('totalsOf', () => {
-  it('counts guests by state and what cannot be read as troubled', () => {
+  it('counts guests by state and counts unreadable or unreachable guests as troubled', () => {
     expect(totalsOf(rows).guests).toEqual({
       machines: 3,
       containers: 1,
@@ -52,7 +52,7 @@ describe('totalsOf', () => {
       troubled: 2,
     });
   });
-  it('leaves out nodes that are offline and counts shared storage once', () => {
+  it('excludes offline nodes from the capacity and counts shared storage once', () => {
     const totals = totalsOf(rows);
     expect(totals.nodes).toEqual({ online: 1, offline: 1 });
     expect(totals.cpu).toEqual({ used: 4, total: 8 });

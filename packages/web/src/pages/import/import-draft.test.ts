@@ -12,7 +12,7 @@ const metadata: ImportMetadata = {
 };
 const first = { vmid: '105', storage: 'local', bridge: 'vmbr0' };
 
-it('needs nothing but a click', () => {
+it('produces valid import parameters from the default draft', () => {
   const draft = draftOf(metadata, first);
   expect(problemsOf('pve1', metadata, draft)).toEqual({});
   expect(importParams('pve1', metadata, draft)).toMatchObject({
@@ -28,7 +28,7 @@ it('needs nothing but a click', () => {
   });
 });
 
-it('takes what was changed, and says what is wrong with it', () => {
+it("applies the user's changes and reports invalid fields", () => {
   const draft = {
     ...draftOf(metadata, first),
     name: '',

@@ -21,14 +21,14 @@ function directory(answer: (first: number) => Entry[]) {
   return { connection: { client: { search } as unknown as Client, url: 'ldaps://dc1:636' }, asked };
 }
 
-describe('members of a group', () => {
-  it('are read to the last of them', async () => {
+describe('allValuesOf', () => {
+  it("fetches all ranges of a large group's members", async () => {
     const { connection, asked } = directory((first) => [part(first)]);
     expect(await allValuesOf(connection, part(0), 'member')).toEqual(members);
     expect(asked).toEqual([`${dn} member;range=1500-*`, `${dn} member;range=3000-*`]);
   });
 
-  it('need no further question when they come whole', async () => {
+  it('sends no further query when the entry contains all values', async () => {
     const { connection, asked } = directory(() => []);
     expect(await allValuesOf(connection, { dn, Member: ['a', 'b'] }, 'member')).toEqual(['a', 'b']);
     expect(await allValuesOf(connection, { dn, member: 'a' }, 'member')).toEqual(['a']);
@@ -40,7 +40,7 @@ describe('members of a group', () => {
     ['nothing', []],
     ['the entry without them', [{ dn }]],
     ['the same range again', [part(0)]],
-  ])('are no shorter list when the directory answers with %s', async (_, answer) => {
+  ])('throws instead of truncating the list when the server returns %s', async (_, answer) => {
     const { connection } = directory(() => answer);
     await expect(allValuesOf(connection, part(0), 'member')).rejects.toThrow(
       "does not return all values of 'member'",

@@ -44,8 +44,8 @@ const stored = async () => {
 };
 const everyRule = ['gone@corp', 'staff-corp', 'gone@corp!t1'];
 
-describe('what a sync does with users and groups that have left the directory', () => {
-  it('removes entries and leaves their access rules alone', async () => {
+describe('sync of users and groups that were deleted from the directory', () => {
+  it('removes the users and groups but keeps their ACL rules', async () => {
     const store = await stored();
     expect(await sync(store, { entries: true, acl: false })).toEqual({
       actions: ['remove gone@corp', 'remove staff-corp'],
@@ -58,7 +58,7 @@ describe('what a sync does with users and groups that have left the directory', 
     expect(later.rules).toEqual([]);
   });
 
-  it('removes rules alone, or both', async () => {
+  it('removes ACL rules only when requested, with or without the entries', async () => {
     const rules = await sync(await stored(), { entries: false, acl: true });
     expect(rules).toMatchObject({ users: ['ann@corp', 'gone@corp'], rules: [] });
     expect((await sync(await stored(), { entries: true, acl: true })).rules).toEqual([]);

@@ -3,7 +3,7 @@ import { Claims } from './claims.ts';
 
 const claim = (value: unknown) => new Claims({ claim: value });
 
-describe('claims of an OpenID provider', () => {
+describe('Claims', () => {
   it.each([
     [true, true],
     ['true', true],
@@ -20,7 +20,8 @@ describe('claims of an OpenID provider', () => {
     [['true'], false],
   ])('reads %j as the flag %j', (value, flag) => expect(claim(value).flag('claim')).toBe(flag));
 
-  it('tells a missing flag from a false one', () => expect(claim(true).flag('other')).toBeUndefined());
+  it('distinguishes a missing flag from a false one', () =>
+    expect(claim(true).flag('other')).toBeUndefined());
 
   it.each([
     [
@@ -49,9 +50,9 @@ describe('claims of an OpenID provider', () => {
     [2 ** 60, undefined],
     [null, undefined],
     [true, undefined],
-  ])('reads %j as the text %j', (value, text) => expect(claim(value).text('claim')).toBe(text));
+  ])('reads %j as the string %j', (value, text) => expect(claim(value).text('claim')).toBe(text));
 
-  it('finds a claim by its path, and by a name with dots first', () => {
+  it('resolves a dotted path, but prefers a claim with that literal name', () => {
     const nested = { realm_access: { roles: ['a'] } };
     expect(new Claims(nested).list('realm_access.roles')).toEqual(['a']);
     expect(new Claims({ ...nested, 'realm_access.roles': 'b' }).list('realm_access.roles')).toEqual(['b']);

@@ -18,11 +18,11 @@ const login = (claims: Record<string, unknown>, options: Record<string, string> 
   return userOfClaims(store, settings, new Claims(claims));
 };
 
-describe('who an OpenID provider has logged in', () => {
+describe('userOfClaims', () => {
   const byEmail = { 'username-claim': 'email', autocreate: '1' };
 
   it.each([false, 'false', 'False', 0, null])(
-    'is nobody by an email address with email_verified %j',
+    'rejects an email address as user name when email_verified is %j',
     async (verified) => {
       const claims = { sub: '1', email: 'boss@example.com', email_verified: verified };
       await expect(login(claims, byEmail)).rejects.toThrow('has not verified this email address');
@@ -31,7 +31,7 @@ describe('who an OpenID provider has logged in', () => {
   );
 
   it.each([true, 'true', undefined])(
-    'is the owner of an email address with email_verified %j',
+    'accepts an email address as user name when email_verified is %j',
     async (verified) => {
       const claims = {
         sub: '1',
@@ -47,7 +47,7 @@ describe('who an OpenID provider has logged in', () => {
     [['staff'], ['staff-sso']],
     ['', []],
     [null, []],
-  ])('has no more than the groups %j', async (groups, expected) => {
+  ])("replaces the user's groups when the groups claim is %j", async (groups, expected) => {
     await login({ sub: 'ann', groups }, { 'groups-claim': 'groups', 'groups-overwrite': '1' });
     const memberships = [...readUserConfig(store).groups].filter(([, { users }]) => users.has('ann@sso'));
     expect(memberships.map(([id]) => id)).toEqual(expected);

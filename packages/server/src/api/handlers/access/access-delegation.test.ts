@@ -110,7 +110,7 @@ describe('a user administrator', () => {
   );
 
   it.each(methodsOfUsers.map((method) => [method.id, method] as const))(
-    '%s: ordinary users only',
+    'can call %s only on unprivileged users',
     async (_, method) => {
       const on = (userid: string) => refusal('clerk@pve', method, { ...sampleOf(method), userid });
       for (const userid of ['boss@pve', 'root@pam', 'owner@pve'])
@@ -120,7 +120,7 @@ describe('a user administrator', () => {
   );
 
   it.each(about('groupid').map((method) => [method.id, method] as const))(
-    '%s: ordinary groups only',
+    'can call %s only on unprivileged groups',
     async (_, method) => {
       const on = (groupid: string) => refusal('clerk@pve', method, { ...sampleOf(method), groupid });
       if (method.id !== 'access.groupCreate') expect(await on('admins')).toContain('cannot grant yourself');
@@ -128,7 +128,7 @@ describe('a user administrator', () => {
     },
   );
 
-  it('puts nobody into a group with more rights, not even for a new user', async () => {
+  it('cannot add an existing or new user to a more privileged group', async () => {
     const join = (user: string, userid: string, groups: string) =>
       refusal(user, methods.userUpdate, { userid, groups, append: 1 });
     expect(await join('clerk@pve', 'clerk@pve', 'admins')).toContain("group 'admins'");
@@ -142,13 +142,13 @@ describe('a user administrator', () => {
     ).toBeUndefined();
   });
 
-  it('makes no user for whom wider rules are waiting', async () => {
+  it('cannot create a user whose leftover ACL entries grant more privileges', async () => {
     expect(await refusal('clerk@pve', methods.userCreate, { userid: 'gone@pve' })).toContain(
       "user 'gone@pve'",
     );
   });
 
-  it('of one group manages members whose rights come from it', async () => {
+  it('limited to one group can manage only members whose permissions come from that group', async () => {
     const token = (userid: string) => refusal('lead@pve', methods.tokenCreate, { userid, tokenid: 'new' });
     expect(await token('tim@pve')).toBeUndefined();
     expect(await token('sue@pve')).toContain("user 'sue@pve'");
@@ -156,8 +156,8 @@ describe('a user administrator', () => {
   });
 });
 
-describe('changes of rights for others', () => {
-  it('by a role need the rights wherever the role was given', async () => {
+describe("changes that affect other users' permissions", () => {
+  it('editing a role requires its new privileges on every path where it is assigned', async () => {
     const change = (privs: string) => refusal('roles@pve', methods.roleUpdate, { roleid: 'Helper', privs });
     expect(await change('VM.Audit,VM.Console')).toContain('grants VM.Console');
     expect(await change('VM.Audit')).toBeUndefined();
@@ -166,14 +166,14 @@ describe('changes of rights for others', () => {
     ).toBeUndefined();
   });
 
-  it('by a rule are no way to take rights away from administrators', async () => {
+  it("an ACL entry cannot be used to revoke an administrator's privileges", async () => {
     const give = (users: string) =>
       refusal('owner@pve', methods.aclUpdate, { path: '/vms/300', roles: 'Helper', users, propagate: 0 });
     expect(await give('boss@pve')).toContain('revokes Permissions.Modify');
     expect(await give('tim@pve')).toBeUndefined();
   });
 
-  it('by a pool need the rights on what goes into it', async () => {
+  it('adding a guest to a pool requires permissions on that guest', async () => {
     const put = (vmid: number) =>
       changePool(
         api.store,
@@ -186,7 +186,7 @@ describe('changes of rights for others', () => {
     await put(300);
   });
 
-  it('by a realm need the rights of all who can log in there', async () => {
+  it('editing a realm requires the permissions of all its users', async () => {
     const change = (values: object) =>
       refusal('realms@pve', methods.accessRealmUpdate, { realm: 'pve', ...values });
     expect(await change({ tfa: 'type=oath' })).toContain('cannot grant yourself');

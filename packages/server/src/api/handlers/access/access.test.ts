@@ -51,8 +51,8 @@ const ann = (method: Method, raw: Record<string, unknown> = {}) => call('ann@pve
 const grant = (path: string, roles: string, more: Record<string, unknown> = { users: 'ann@pve' }) =>
   root(methods.aclUpdate, { path, roles, ...more });
 
-describe('calls without a login', () => {
-  it('are limited by address; those with one are not', async () => {
+describe('unauthenticated calls', () => {
+  it('are rate-limited per address without affecting authenticated calls', async () => {
     const dispatcher = new Dispatcher(table, {
       ...services,
       settings: { node: 'n1' },
@@ -75,8 +75,8 @@ describe('calls without a login', () => {
   });
 });
 
-describe('what forms send', () => {
-  it('empty texts take away what was there', async () => {
+describe('form submissions', () => {
+  it('clear a field when its value is an empty string', async () => {
     const empty = { firstname: '', lastname: '', email: '', groups: '', comment: '' };
     await root(methods.userUpdate, { userid: 'ann@pve', ...empty, enable: true, expire: 0 });
     expect(await root(methods.userRead, { userid: 'ann@pve' })).toMatchObject({ enable: 1, groups: [] });
@@ -89,13 +89,13 @@ describe('what forms send', () => {
 });
 
 describe('/access', () => {
-  it('has a handler for every method of the area', () => {
+  it('has a handler for every declared method', () => {
     const declared = Object.values(methods).map((method) => method.id);
     expect(declared.filter((id) => !table.get(id))).toEqual([]);
     expect(declared.length).toBeGreaterThan(30);
   });
 
-  it('lists its folders', async () => {
+  it('lists its subdirectories', async () => {
     expect(await ann(methods.accessIndex)).toContainEqual({ subdir: 'users' });
   });
 });
@@ -103,7 +103,7 @@ describe('/access', () => {
 describe('/access/ticket', () => {
   const login = (raw: Record<string, unknown>) => call('', methods.accessLogin, { password, ...raw });
 
-  it('logs in with the realm in the name or beside it', async () => {
+  it('accepts the realm as part of the user name or as a separate parameter', async () => {
     for (const raw of [{ username: 'ann@pve' }, { username: 'ann', realm: 'pve', 'new-format': 1 }]) {
       expect(await login(raw)).toMatchObject({
         username: 'ann@pve',
@@ -115,7 +115,7 @@ describe('/access/ticket', () => {
     expect(await call('', methods.accessTicketPage)).toBeNull();
   });
 
-  it('checks rights when asked to, and gives nothing out then', async () => {
+  it('verifies `path` and `privs` without issuing a ticket', async () => {
     await grant('/vms', 'PVEVMUser');
     const username = 'ann@pve';
     expect(await login({ username, path: '/vms/100', privs: 'VM.Audit,VM.Console' })).toEqual({ username });
@@ -127,14 +127,14 @@ describe('/access/ticket', () => {
     });
   });
 
-  it('refuses with the words that clients know', async () => {
+  it('rejects a wrong password with the standard error message', async () => {
     await expect(login({ username: 'ann@pve', password: 'no' })).rejects.toMatchObject({
       code: 'unauthenticated',
       message: 'authentication failure',
     });
   });
 
-  it('checks console tickets without using them up', async () => {
+  it('verifies console tickets without consuming them', async () => {
     await grant('/vms/100', 'PVEVMUser');
     const vncticket = access.consoleTicket('ann@pve', '/vms/100', 5900);
     const raw = { authid: 'ann@pve', path: '/vms/100', privs: 'VM.Console', port: 5900, vncticket };
@@ -151,7 +151,7 @@ describe('/access/ticket', () => {
 });
 
 describe('/access/users', () => {
-  it('lists in the shape that clients read', async () => {
+  it('returns users and groups in the format that clients expect', async () => {
     await root(methods.groupCreate, { groupid: 'ops', comment: 'operators' });
     await root(methods.groupCreate, { groupid: 'dev' });
     await root(methods.userUpdate, {
@@ -186,7 +186,7 @@ describe('/access/users', () => {
     });
   });
 
-  it('shows to each caller what is theirs to see', async () => {
+  it('lists only the users and groups that the caller may see', async () => {
     const names = async (user: string) =>
       ((await call(user, methods.userList)) as { userid: string }[]).map(({ userid }) => userid);
     await root(methods.groupCreate, { groupid: 'dev' });
@@ -200,13 +200,13 @@ describe('/access/users', () => {
     expect(await names('ann@pve')).toEqual(['root@pam', 'ann@pve', 'bob@pve']);
   });
 
-  it('filters by state', async () => {
+  it('filters users by their enabled state', async () => {
     await root(methods.userUpdate, { userid: 'ann@pve', enable: 0 });
     expect(await root(methods.userList, { enabled: 0 })).toHaveLength(1);
     expect(await root(methods.userList, { enabled: 1 })).toHaveLength(1);
   });
 
-  it('adds groups or replaces them', async () => {
+  it("appends to or replaces a user's groups", async () => {
     for (const groupid of ['g1', 'g2', 'g3']) await root(methods.groupCreate, { groupid });
     const groups = async () =>
       ((await root(methods.userRead, { userid: 'ann@pve' })) as { groups: string[] }).groups;
@@ -280,7 +280,7 @@ describe('/access/users', () => {
     ],
     ['no realm', methods.accessRealm, { realm: 'ldap' }, "domain 'ldap' does not exist"],
     ['changing no realm', methods.accessRealmUpdate, { realm: 'ldap' }, "domain 'ldap' does not exist"],
-  ])('refuses %s', async (_, method, raw, text) => {
+  ])('fails and leaves the config unchanged for: %s', async (_, method, raw, text) => {
     await root(methods.groupCreate, { groupid: 'dup' });
     const before = store.list('').map((doc) => doc.text);
     await expect(root(method, raw)).rejects.toThrow(text);
@@ -319,14 +319,14 @@ describe('/access/users', () => {
       'delete',
       'is not a realm setting',
     ],
-  ])('names the wrong parameter: %s', async (_, method, raw, name, text) => {
+  ])('reports the invalid parameter for: %s', async (_, method, raw, name, text) => {
     await expect(root(method, raw)).rejects.toMatchObject({
       code: 'parameter',
       errors: { [name]: expect.stringContaining(text) },
     });
   });
 
-  it('removes what hangs on a user', async () => {
+  it("deletes a user's tokens, group memberships and ACL entries along with the user", async () => {
     await root(methods.groupCreate, { groupid: 'ops' });
     await root(methods.userUpdate, { userid: 'ann@pve', groups: 'ops' });
     await root(methods.tokenCreate, { userid: 'ann@pve', tokenid: 'ci' });
@@ -349,7 +349,7 @@ describe('/access/users/{userid}/token', () => {
       info: Record<string, unknown>;
     }>;
 
-  it('gives the secret once', async () => {
+  it('returns the secret only when the token is created', async () => {
     const { value, ...answer } = await made({ comment: 'builds' });
     expect(answer).toEqual({
       'full-tokenid': 'ann@pve!ci',
@@ -365,7 +365,7 @@ describe('/access/users/{userid}/token', () => {
     await expect(made()).rejects.toMatchObject({ errors: { tokenid: 'Token already exists.' } });
   });
 
-  it('changes, resets and renews', async () => {
+  it('updates, resets, regenerates and deletes a token', async () => {
     const { value } = await made({ privsep: 0, expire: 4_000_000_000, comment: 'x' });
     expect(await ann(methods.tokenUpdate, { ...token, comment: 'y' })).toEqual({
       expire: 4_000_000_000,
@@ -386,7 +386,7 @@ describe('/access/users/{userid}/token', () => {
     expect(() => access.authenticate({ apiToken: `ann@pve!ci=${renewed.value}` }, true)).toThrow();
   });
 
-  it('is closed to other users, and to the token itself', async () => {
+  it('denies access to other users and to the token itself', async () => {
     await made({ privsep: 0 });
     await root(methods.userCreate, { userid: 'bob@pve' });
     for (const user of ['bob@pve', 'ann@pve!ci']) {
@@ -405,7 +405,7 @@ describe('/access/users/{userid}/token', () => {
 });
 
 describe('/access/acl', () => {
-  it('gives, lists and takes', async () => {
+  it('adds, lists and removes ACL entries', async () => {
     await grant('vms/100/', 'PVEVMUser,PVEVMAdmin', { users: 'ann@pve', propagate: 0 });
     const entry = { path: '/vms/100', type: 'user', ugid: 'ann@pve', propagate: 0 };
     expect(await root(methods.aclList)).toEqual([
@@ -419,7 +419,7 @@ describe('/access/acl', () => {
     expect(store.get('user.cfg')?.text).not.toContain('acl:');
   });
 
-  it('lets the owner of a guest hand on what he has, no more', async () => {
+  it("lets a guest's owner grant only the privileges that the owner has", async () => {
     await root(methods.userCreate, { userid: 'bob@pve' });
     await root(methods.roleCreate, { roleid: 'Owner', privs: 'VM.Allocate,VM.Audit,VM.PowerMgmt' });
     await root(methods.roleCreate, { roleid: 'Starter', privs: 'VM.PowerMgmt' });
@@ -452,7 +452,7 @@ describe('/access/acl', () => {
 });
 
 describe('/access/roles', () => {
-  it('has the built-in ones and own ones', async () => {
+  it('lists built-in roles and creates, updates and deletes custom roles', async () => {
     await root(methods.roleCreate, { roleid: 'Starter', privs: 'VM.PowerMgmt VM.Audit' });
     const roles = (await ann(methods.roleList)) as { roleid: string }[];
     expect(roles).toHaveLength(18);
@@ -480,7 +480,7 @@ describe('/access/roles', () => {
 });
 
 describe('/access/permissions', () => {
-  it('shows what is in effect, with propagation', async () => {
+  it('returns the effective privileges with their propagate flags', async () => {
     await grant('/vms', 'PVETemplateUser');
     await grant('/vms/100', 'PVETemplateUser', { users: 'ann@pve', propagate: 0 });
     expect(await ann(methods.accessPermissions)).toEqual({
@@ -493,7 +493,7 @@ describe('/access/permissions', () => {
     expect(await ann(methods.accessPermissions, { path: '/' })).toEqual({ '/': {} });
   });
 
-  it('of others needs Sys.Audit; own tokens do not', async () => {
+  it("requires Sys.Audit to query other users, but not the caller's own tokens", async () => {
     await ann(methods.tokenCreate, { userid: 'ann@pve', tokenid: 'ci', privsep: 0 });
     await grant('/vms', 'PVETemplateUser');
     const all = await ann(methods.accessPermissions);
@@ -522,7 +522,7 @@ describe('/access/password', { timeout: 60_000 }, () => {
       ...(confirmation === undefined ? {} : { 'confirmation-password': confirmation }),
     });
 
-  it('of one’s own needs the current one', async () => {
+  it("requires the current password to change the caller's own password", async () => {
     await expect(change('ann@pve', 'ann@pve')).rejects.toMatchObject({ code: 'parameter' });
     await expect(change('ann@pve', 'ann@pve', 'wrong')).rejects.toMatchObject({
       code: 'parameter',
@@ -532,7 +532,7 @@ describe('/access/password', { timeout: 60_000 }, () => {
     await access.login({ username: 'ann@pve', password: 'a new password' });
   });
 
-  it('of others needs rights on realm and user, and never touches accounts of the host', async () => {
+  it("requires realm and user permissions to change another user's password, and root for PAM users", async () => {
     await root(methods.userCreate, { userid: 'bob@pve' });
     await root(methods.userCreate, { userid: 'bob@pam' });
     await expect(change('ann@pve', 'bob@pve', password)).rejects.toThrow('Permission check failed');
@@ -552,7 +552,7 @@ describe('/access/password', { timeout: 60_000 }, () => {
 });
 
 describe('/access/domains', () => {
-  it('has pam and pve, and keeps what others wrote', async () => {
+  it('always lists pam and pve, and preserves unknown settings on update', async () => {
     await store.commit(
       [],
       [
@@ -579,7 +579,7 @@ describe('/access/domains', () => {
     expect(await realms()).toContainEqual({ realm: 'corp', type: 'ldap' });
   });
 
-  it('refuses a change on top of somebody else’s', async () => {
+  it('rejects an update with a stale digest', async () => {
     const { digest } = (await root(methods.accessRealm, { realm: 'pve' })) as { digest: string };
     await root(methods.accessRealmUpdate, { realm: 'pve', comment: 'one', digest });
     await expect(root(methods.accessRealmUpdate, { realm: 'pve', comment: 'two', digest })).rejects.toThrow(
@@ -590,7 +590,7 @@ describe('/access/domains', () => {
   const add = (fields: object) => root(methods.accessRealmCreate, { realm: 'corp', type: 'ldap', ...fields });
   const complete = { server1: 'ldap.example', base_dn: 'dc=a', user_attr: 'uid' };
 
-  it('adds, shows, changes and removes a realm, and never shows its secrets', async () => {
+  it('creates, reads, updates and deletes a realm without exposing its secrets', async () => {
     await add({ ...complete, port: 1636, verify: 1, bind_dn: 'cn=a', password: 'hush', order: 1 });
     expect(store.get('domains.cfg')?.text).not.toContain('hush');
     expect(store.get('priv/realm/corp.pw')?.text).toBe('hush');
@@ -618,12 +618,12 @@ describe('/access/domains', () => {
       { ...complete, 'sync-defaults-options': 'scope=all' },
       'sync-defaults-options',
     ],
-  ])('refuses %s', async (_, fields, name) => {
+  ])('rejects %s', async (_, fields, name) => {
     await expect(add(fields)).rejects.toMatchObject({ errors: { [name]: expect.any(String) } });
     expect(store.get('domains.cfg')).toBeUndefined();
   });
 
-  it('previews only for those who may', async () => {
+  it('requires Realm.Allocate to preview unsaved settings', async () => {
     await add(complete);
     await grant('/access', 'PVEUserAdmin');
     const preview = (fields: object) => ann(methods.accessRealmPreview, { realm: 'corp', ...fields });

@@ -18,7 +18,7 @@ vzdump: old
 	vmid 103
 `;
 
-it('names guests without a job, with disabled jobs, failed backups and excluded disks', async () => {
+it('reports guests with no job, a disabled job, a failed backup or excluded disks', async () => {
   const store = new MemoryStore();
   const vmids = [100, 101, 102, 103, 104];
   const conf = (vmid: number) =>

@@ -63,7 +63,7 @@ async function call<M extends Method>(method: M, params: ParamsOf<M>): Promise<R
   return (await entry.handle(params, { user: 'root@pam' } as Call)) as ResultOf<M>;
 }
 
-it('writes resources in the public format, and finds the type of a guest', async () => {
+it('writes resources in the Proxmox VE format and detects the guest type', async () => {
   await call(haResourceCreate, { sid: '101', state: 'enabled', max_relocate: 2 });
   await call(haResourceCreate, { sid: 'vm:100', failback: false });
   expect(store.get(haPaths.resources)?.text).toBe(
@@ -79,7 +79,7 @@ it('writes resources in the public format, and finds the type of a guest', async
   await expect(call(haResourceCreate, { sid: 'vm:101' })).rejects.toThrow('cannot find guest');
 });
 
-it('says which rules have no effect, and removes a resource from rules', async () => {
+it('reports ineffective rules and removes a deleted resource from rules', async () => {
   await call(haResourceCreate, { sid: '100' });
   await call(haRuleCreate, {
     rule: 'apart',
@@ -102,7 +102,7 @@ it('says which rules have no effect, and removes a resource from rules', async (
   expect(await call(haRules, {})).toEqual([]);
 });
 
-it('hands commands to the manager, unless a rule forbids them', async () => {
+it('queues commands for the manager unless a rule forbids them', async () => {
   await call(haResourceCreate, { sid: '100' });
   await call(haRuleCreate, {
     rule: 'here',
@@ -120,7 +120,7 @@ it('hands commands to the manager, unless a rule forbids them', async () => {
   expect(store.get(haPaths.resources)?.text).toContain('state stopped');
 });
 
-it('shows the state as ha-manager prints it', async () => {
+it('reports the status in the format of ha-manager', async () => {
   await call(haResourceCreate, { sid: '100' });
   manager = {
     master_node: 'pve2',

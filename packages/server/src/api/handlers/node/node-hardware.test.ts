@@ -78,8 +78,8 @@ async function ask<T>(id: string, params: Readonly<Record<string, unknown>> = {}
   return (await entry.handle({ node: 'n1', ...params } as never, {} as Call)) as T;
 }
 
-describe('PCI', () => {
-  it('shows devices with ids, groups and what can be divided; no bridges', async () => {
+describe('PCI devices', () => {
+  it('lists devices with their IDs, IOMMU group and mdev support, excluding bridges', async () => {
     const rows = await ask<Record<string, unknown>[]>('nodes.hardware.pci');
     expect(rows.map(({ id }) => id)).toEqual(['0000:00:02.0', vgpu]);
     expect(rows[0]).toMatchObject({ class: '0x020000', vendor: '0x8086', device: '0x100e', iommugroup: -1 });
@@ -87,14 +87,14 @@ describe('PCI', () => {
     expect(rows[1]).toMatchObject({ subsystem_device: '0x11d8', iommugroup: 14, mdev: 1 });
   });
 
-  it('hides the classes that it is told to', async () => {
+  it('hides the classes in `pci-class-blacklist`', async () => {
     const asked = (list: string) =>
       ask<{ id: string }[]>('nodes.hardware.pci', { 'pci-class-blacklist': list, verbose: false });
     expect(await asked('02;03')).toEqual([{ id: '0000:00:00.0' }]);
     expect(await asked('')).toHaveLength(3);
   });
 
-  it('knows mediated types by address, short address and mapping', async () => {
+  it('looks up mediated device types by full address, short address or mapping', async () => {
     const expected = [
       { type: 'nvidia-63', available: 8, name: 'GRID P4-1Q', description: 'num_heads=4, frl_config=60' },
     ];
@@ -108,7 +108,7 @@ describe('PCI', () => {
   });
 });
 
-it('shows USB devices with their place, without interfaces', async () => {
+it('lists USB devices with their port path and omits interfaces', async () => {
   expect(await ask('nodes.hardware.usb')).toEqual([
     {
       busnum: 1,
@@ -138,7 +138,7 @@ it('shows USB devices with their place, without interfaces', async () => {
   ]);
 });
 
-describe('a mapping', () => {
+describe('mappingProblems', () => {
   const problems = (kind: 'pci' | 'usb' | 'dir', map: string, node = 'n1') => {
     const section: Section = { id: 'm', lines: [['map', map]] };
     return mappingProblems(kind, section, node, sys).map(
@@ -164,14 +164,14 @@ describe('a mapping', () => {
     ['dir', 'node=n1,path=/', []],
     ['dir', 'node=n1,path=/no/such/folder', [/'\/no\/such\/folder' does not exist/]],
     ['dir', 'node=n1,path=/proc/version', [/is not a directory/]],
-  ] as const)('%s %s', (kind, map, expected) => {
+  ] as const)('checks the %s mapping %s against the hardware', (kind, map, expected) => {
     const found = problems(kind, map);
     expect(found).toHaveLength(expected.length);
     for (const [i, text] of expected.entries()) expect(found[i]).toMatch(text);
     for (const text of found) expect(text).toMatch(/^error: /);
   });
 
-  it('says when it has nothing for a node', () => {
+  it('warns if the mapping has no entry for the node', () => {
     expect(problems('usb', 'node=n1,id=046d:c52b', 'n2')).toEqual(['warning: no mapping for node n2']);
   });
 });

@@ -41,7 +41,7 @@ describe('download-url', () => {
     ...(await readdir(join(bed.root, 'spool'))),
   ];
 
-  it('makes a volume, with a checksum', async () => {
+  it('follows a redirect, verifies the checksum and creates a volume', async () => {
     const more = { checksum: sha256, 'checksum-algorithm': 'sha256' };
     const task = await bed.task('POST', path, params('/to-good', more));
     expect(task.status).toBe('OK');
@@ -51,7 +51,7 @@ describe('download-url', () => {
     expect((await bed.call('POST', path, params('/good.iso'))).reason).toMatch(/already exists/);
   });
 
-  it('unpacks', async () => {
+  it('decompresses the download', async () => {
     const packed = { compression: 'gz', checksum: 'x' };
     expect((await bed.call('POST', path, params('/packed.gz', packed))).status).toBe(400);
     const task = await bed.task('POST', path, params('/packed.gz', { compression: 'gz' }));
@@ -76,14 +76,14 @@ describe('download-url', () => {
       { content: 'import', filename: 'x.qcow2' },
       /qcow2 image cannot be imported: the file has no valid header/,
     ],
-  ])('leaves nothing of %s %j', async (from, more, text) => {
+  ])('leaves no files behind when downloading %s with %j fails', async (from, more, text) => {
     const task = await bed.task('POST', path, params(from, more));
     expect(task.status).toMatch(text);
     expect(await names()).toEqual([]);
     expect(await readdir(join(bed.root, 'storage/import'))).toEqual([]);
   });
 
-  it('leaves nothing when it is stopped', async () => {
+  it('leaves no files behind when the task is aborted', async () => {
     const { data } = await bed.call('POST', path, params('/endless.iso'));
     const task = bed.tasks.find((one) => one.upid === data);
     const iso = join(bed.root, 'storage/template/iso');
@@ -94,7 +94,7 @@ describe('download-url', () => {
     expect(await names()).toEqual([]);
   });
 
-  it('needs the right to reach out of the node', async () => {
+  it("requires Sys.AccessNetwork and restricts access to the node's own addresses", async () => {
     const ask = (user: string) => bed.call('POST', path, params('/good.iso'), { user });
     expect((await ask('inside@pve')).status).toBe(403);
     expect((await ask('outside@pve')).status).toBe(200);
@@ -113,7 +113,7 @@ describe('download-url', () => {
     expect(refused.errors?.url).toMatch(/404/);
   });
 
-  it('takes http and https only, and names that fit', async () => {
+  it('rejects non-HTTP URLs, invalid file names and unsupported content types', async () => {
     const wrong = async (more: Record<string, unknown>) =>
       (await bed.call('POST', path, { ...params('/good.iso'), ...more })).errors;
     expect(await wrong({ url: 'ftp://x/y' })).toHaveProperty('url');

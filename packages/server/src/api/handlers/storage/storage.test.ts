@@ -31,8 +31,8 @@ const adopt = async (type: 'iso' | 'backup' | 'snippets', name: string) => {
   return bed.services.storage.adopt('local', type, name, path);
 };
 
-describe('definitions', () => {
-  it('are listed and shown with the types that clients expect', async () => {
+describe('storage definitions', () => {
+  it('are listed and read with the types that clients expect', async () => {
     const list = rows((await bed.call('GET', '/storage')).data);
     expect(list).toHaveLength(1);
     expect(list[0]).toMatchObject({ storage: 'local', type: 'dir', path: join(bed.root, 'storage') });
@@ -45,7 +45,7 @@ describe('definitions', () => {
     expect(rows((await bed.call('GET', '/storage', { type: 'nfs' })).data)).toEqual([]);
   });
 
-  it('are made, changed and removed', async () => {
+  it('can be created, updated and removed', async () => {
     // Use a path next to the data directory, because the data directory holds node state.
     const outside = `${bed.root}-extra`;
     const params = { type: 'dir', storage: 'extra', path: outside, content: 'iso;backup', shared: 1 };
@@ -103,7 +103,7 @@ describe('definitions', () => {
     [{ sparse: 1 }, 'sparse', /type 'dir' do not have this option/],
     [{ content: 'none,iso' }, 'content', /combine 'none'/],
     [{ type: 'lvm', vgname: 'vg', path: undefined, content: 'iso' }, 'content', /cannot hold .*'iso'/],
-  ])('refuse %j', async (wrong, key, text) => {
+  ])('are rejected for %j', async (wrong, key, text) => {
     const params = { type: 'dir', storage: 'extra', path: '/tmp/ryokan-never-made', ...wrong };
     const answer = await bed.call('POST', '/storage', params);
     expect(answer.status).toBe(400);
@@ -112,7 +112,7 @@ describe('definitions', () => {
     expect(rows((await bed.call('GET', '/storage')).data)).toHaveLength(1);
   });
 
-  it('cannot take the state of the node, nor what is not mounted', async () => {
+  it("cannot point at the node's data or at an unmounted mount point", async () => {
     const inState = { type: 'dir', storage: 'extra', path: join(bed.root, 'pki') };
     expect(await bed.call('POST', '/storage', inState)).toMatchObject({
       status: 403,
@@ -124,7 +124,7 @@ describe('definitions', () => {
     expect(rows((await bed.call('GET', '/storage')).data)).toHaveLength(1);
   });
 
-  it('need Datastore.Allocate', async () => {
+  it('require Datastore.Allocate', async () => {
     const params = { type: 'dir', storage: 'extra', path: '/tmp/ryokan-never-made' };
     for (const user of ['looker@pve', 'user@pve', 'nobody@pve']) {
       expect((await bed.call('POST', '/storage', params, { user })).status).toBe(403);
@@ -133,7 +133,7 @@ describe('definitions', () => {
     }
   });
 
-  it('are not rewritten while the document is damaged', async () => {
+  it('cannot be changed while storage.cfg is damaged', async () => {
     const { store } = bed.services;
     const damaged = `${store.get('storage.cfg')?.text}\nwhat is this\n`;
     await store.commit([], [{ path: 'storage.cfg', text: damaged }]);
@@ -143,8 +143,8 @@ describe('definitions', () => {
   });
 });
 
-describe('state', () => {
-  it('shows space, and formats when asked', async () => {
+describe('storage status', () => {
+  it('reports disk usage, and image formats on request', async () => {
     const [row] = rows((await bed.call('GET', `${node}/storage`, { format: 1 })).data);
     expect(row).toMatchObject({
       storage: 'local',
@@ -159,7 +159,7 @@ describe('state', () => {
     expect(rows((await bed.call('GET', local)).data).map((one) => one.subdir)).toContain('content');
   });
 
-  it('filters by content, name, node and rights', async () => {
+  it('filters by content type, name, node, enabled state and permissions', async () => {
     await bed.call('PUT', '/storage/local', { content: 'iso' });
     const list = async (params: Record<string, unknown>, user?: string) =>
       rows((await bed.call('GET', `${node}/storage`, params, { user })).data).length;
@@ -180,7 +180,7 @@ describe('state', () => {
 });
 
 describe('volumes', () => {
-  it('are allocated, listed, shown and removed', async () => {
+  it('can be allocated, listed, read and removed', async () => {
     const named = { vmid: 100, filename: 'vm-100-disk-3.raw', size: '2M' };
     expect((await bed.call('POST', content, named)).data).toBe('local:100/vm-100-disk-3.raw');
     const next = { vmid: 101, filename: '', size: '4096', format: 'qcow2' };
@@ -208,7 +208,7 @@ describe('volumes', () => {
     );
   });
 
-  it('refuse what cannot be', async () => {
+  it('are not allocated with an invalid size, name, format or content type', async () => {
     const make = (params: Record<string, unknown>) =>
       bed.call('POST', content, { vmid: 100, filename: '', size: '1M', ...params });
     expect((await make({ size: '8000000G' })).reason).toMatch(/needs 7.63 PiB, but .* has only .* free/);
@@ -235,7 +235,7 @@ describe('volumes', () => {
     'iso/x%0a.iso',
     'other:iso/x.iso',
     ':iso/x.iso',
-  ])('refuse the volume %s', async (volume) => {
+  ])('cannot be accessed through the invalid ID %s', async (volume) => {
     for (const method of ['GET', 'PUT', 'DELETE']) {
       const answer = await bed.call(method, `${content}/${volume}`);
       expect([400, 500, 501]).toContain(answer.status);
@@ -245,7 +245,7 @@ describe('volumes', () => {
     expect(bed.tasks).toEqual([]);
   });
 
-  it('do not lead out through symbolic links', async () => {
+  it('cannot escape the storage through symbolic links', async () => {
     await bed.services.storage.driver('local');
     const iso = join(bed.root, 'storage/template/iso');
     await writeFile(join(bed.root, 'secret'), 'secret');
@@ -268,7 +268,7 @@ describe('volumes', () => {
     expect((await readdir(join(bed.root, 'outside'))).sort()).toEqual(['vm', 'vm-100-disk-0.raw']);
   });
 
-  it('in use by a guest stay', async () => {
+  it('cannot be removed while a guest uses them', async () => {
     await bed.call('POST', content, { vmid: 100, filename: 'vm-100-disk-0.raw', size: '1M' });
     const config = 'name: x\nscsi0: local:100/vm-100-disk-0.raw,size=1M\n';
     await bed.services.store.commit([], [{ path: 'nodes/pve1/qemu-server/100.conf', text: config }]);
@@ -277,7 +277,7 @@ describe('volumes', () => {
     expect(await volids()).toHaveLength(1);
   });
 
-  it('that no guest uses are shown as orphaned, whatever name the guest has for them', async () => {
+  it('are marked as orphaned only if no guest references them under any name', async () => {
     const alias = { type: 'dir', storage: 'alias', path: join(bed.root, 'storage'), content: 'images' };
     await bed.call('POST', '/storage', alias);
     const make = async (vmid: number) =>
@@ -300,7 +300,7 @@ describe('volumes', () => {
     expect(orphans.map((row) => row.volid)).toEqual(['local:104/vm-104-disk-0.raw']);
   });
 
-  it('of containers are told from those of machines by their owner', async () => {
+  it('are classified as rootdir or images by the type of the owning guest', async () => {
     await bed.services.store.commit([], [{ path: 'vmlist/200', text: 'lxc pve1' }]);
     await bed.call('POST', content, { vmid: 200, filename: '', size: '1M' });
     await bed.call('POST', content, { vmid: 100, filename: '', size: '1M' });
@@ -308,7 +308,7 @@ describe('volumes', () => {
     expect(await volids({ content: 'images' })).toEqual(['local:100/vm-100-disk-0.qcow2']);
   });
 
-  it('carry notes and protection', async () => {
+  it('support notes and protection if they are backups', async () => {
     const name = 'vzdump-qemu-100-2026_01_31-10_20_30.vma.zst';
     await adopt('backup', name);
     const volume = `${content}/backup/${name}`;
@@ -324,7 +324,7 @@ describe('volumes', () => {
     );
   });
 
-  it('are protected up to the limit of the storage', async () => {
+  it('cannot be protected beyond `max-protected-backups`', async () => {
     const names = [1, 2, 3].map((day) => `vzdump-qemu-100-2026_01_0${day}-10_20_30.vma`);
     for (const name of names) await adopt('backup', name);
     await bed.call('PUT', '/storage/local', { 'max-protected-backups': 1 });
@@ -336,7 +336,7 @@ describe('volumes', () => {
     expect((await protect(names[1])).status).toBe(200);
   });
 
-  it('are seen and removed by those who may', async () => {
+  it('are visible and removable only with the required permissions', async () => {
     await adopt('iso', 'x.iso');
     await adopt('snippets', 'secret.yaml');
     await adopt('backup', 'vzdump-qemu-100-2026_01_31-10_20_30.vma');
@@ -369,7 +369,7 @@ describe('volumes', () => {
     expect(await volids({ content: 'iso' })).toEqual([]);
   });
 
-  it('are copied, images also into another format', async () => {
+  it('can be copied, with format conversion for images', async () => {
     await bed.call('POST', content, { vmid: 100, filename: 'vm-100-disk-0.qcow2', size: '2M' });
     const path = await bed.services.storage.path('local:100/vm-100-disk-0.qcow2');
     await run('qemu-io', ['-f', 'qcow2', '-c', 'write -q -P 7 1M 4k', path]);
@@ -390,7 +390,7 @@ describe('volumes', () => {
     );
   });
 
-  it('are moved, unless a guest uses them or they are protected', async () => {
+  it('can be moved unless they are in use or protected', async () => {
     await adopt('iso', 'x.iso');
     const move = (volume: string, target: string) =>
       bed.call('POST', `${content}/${volume}`, { target, delete: 1 });
@@ -417,7 +417,7 @@ describe('volumes', () => {
     );
   });
 
-  it('are copied by administrators of both storages, snippets by root alone', async () => {
+  it('can be copied only by administrators of both storages, and snippets only by root', async () => {
     await adopt('iso', 'x.iso');
     const copy = async (user: string, to: string) =>
       (await bed.call('POST', `${content}/iso/x.iso`, { target: to }, { user })).status;
@@ -461,7 +461,7 @@ describe('uploads', () => {
     return data;
   };
 
-  it('become volumes under a name that is safe', async () => {
+  it('become volumes with a sanitized name', async () => {
     expect(await begin()).toMatchObject({ status: 200, data: null });
     expect(bed.tasks).toEqual([]);
     const task = await commit(await spooled());
@@ -473,7 +473,7 @@ describe('uploads', () => {
     expect((await begin()).reason).toMatch(/already exists/);
   });
 
-  it('are refused before the first byte', async () => {
+  it('are validated before any data is received', async () => {
     expect((await begin({ filename: 'x.exe' })).errors?.filename).toMatch(/wrong file extension/);
     expect((await begin({ content: 'images' })).errors?.content).toMatch(/enumeration/);
     expect((await begin({ checksum: 'zz', 'checksum-algorithm': 'md5' })).errors?.checksum).toMatch(/32 hex/);
@@ -485,7 +485,7 @@ describe('uploads', () => {
     expect(bed.tasks).toEqual([]);
   });
 
-  it('are compared with their checksum', async () => {
+  it('are verified against their checksum', async () => {
     const data = isoLike();
     const { createHash } = await import('node:crypto');
     for (const algorithm of ['md5', 'sha1', 'sha224', 'sha256', 'sha384', 'sha512']) {
@@ -502,13 +502,13 @@ describe('uploads', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('that do not look like an ISO image are taken with a warning', async () => {
+  it('are accepted with a warning if they do not look like an ISO image', async () => {
     const task = await commit(await spooled('not an iso'));
     expect(task.status).toBe('WARNINGS: 1');
     expect(await volids()).toHaveLength(1);
   });
 
-  it('of images that name other files are refused', async () => {
+  it('are rejected if the image references a backing file', async () => {
     const path = await spooled('');
     const secret = join(bed.root, 'secret');
     await writeFile(secret, 'x'.repeat(65536));
@@ -519,7 +519,7 @@ describe('uploads', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('come from the spool only', async () => {
+  it('are accepted only as regular files in the spool directory', async () => {
     const secret = join(bed.root, 'secret');
     await writeFile(secret, 'secret');
     const inSpool = (name: string) => join(bed.services.paths.spool, name);
@@ -537,14 +537,14 @@ describe('uploads', () => {
     expect(await volids()).toEqual([]);
   });
 
-  it('need the gateway: nobody else can name a received file', async () => {
+  it('reject a `tmpfilename` that does not come from the gateway', async () => {
     const tmpfilename = await spooled();
     const answer = await bed.call('POST', `${local}/upload`, { ...fields, tmpfilename });
     expect(answer.errors?.filename).toMatch(/multipart/);
     expect(bed.tasks).toEqual([]);
   });
 
-  it('of the same name at once: one wins', async () => {
+  it('succeed only once when run concurrently with the same name', async () => {
     const paths = await Promise.all([spooled(), spooled(), spooled()]);
     const tasks = await Promise.all(paths.map((path) => commit(path)));
     expect(tasks.filter((task) => task.status === 'OK')).toHaveLength(1);

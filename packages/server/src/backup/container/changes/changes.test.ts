@@ -116,7 +116,7 @@ async function backUp(
  */
 const untilSettled = () => sleep(1100);
 
-test('only what has changed is read, and the archive is the same as of all files', async () => {
+test('reads only changed files and produces the same archive as a full read', async () => {
   for (const [number, name] of ['bin', 'etc', 'lib', 'lib/deep', 'lib.d', 'srv'].entries()) {
     await mkdir(join(tree, name), { recursive: true });
     const size = name === 'lib' ? 1_500_000 : 200_000;
@@ -155,7 +155,7 @@ test('only what has changed is read, and the archive is the same as of all files
   expect(after.read.filter((name) => !name.startsWith('./srv'))).toEqual(['.']);
 }, 30_000);
 
-test('what changed a moment ago, and what was excluded before, is read', async () => {
+test('rereads files that were modified just before the last backup or excluded from it', async () => {
   await writeFile(join(tree, 'a'), noise(5_000_000, 1));
   await writeFile(join(tree, 'b'), noise(5_000_000, 2));
   const first = await backUp();
@@ -171,7 +171,7 @@ test('what changed a moment ago, and what was excluded before, is read', async (
   expect(fourth.bytes.equals(first.bytes)).toBe(true);
 }, 30_000);
 
-test('files that are read from a copy are known the next time, but for those that have changed since', async () => {
+test('reuses files that were backed up from a copy unless the originals have changed since', async () => {
   for (const [seed, name] of ['a', 'b'].entries()) await writeFile(join(tree, name), noise(5_000_000, seed));
   await untilSettled();
   const first = await backUp(undefined, [], () => appendFile(join(tree, 'b'), 'more'));
@@ -182,7 +182,7 @@ test('files that are read from a copy are known the next time, but for those tha
   expect(second.bytes.equals((await backUp()).bytes)).toBe(true);
 }, 30_000);
 
-test('a folder comes before its neighbours with all that is in it', () => {
+test('sorts a directory and all its contents before its next sibling', () => {
   const paths = ['a-b', 'a/b', 'a', 'a.b', 'a/b/c', 'ab', ''];
   const sorted = paths.sort((one, other) => (isBefore(one, other) ? -1 : 1));
   expect(sorted).toEqual(['', 'a', 'a/b', 'a/b/c', 'a-b', 'a.b', 'ab']);

@@ -56,7 +56,7 @@ async function* tarOf(...files: readonly [FileEntry, string?][]): AsyncGenerator
   yield tarEnd;
 }
 
-test('an archive is, to the byte, what the format asks for', async () => {
+test('writes an archive that matches the reference byte for byte', async () => {
   const [output, list] = [new Memory(), new Memory()];
   const catalog = new Catalog(list);
   await catalog.begin('root.pxar.didx');
@@ -76,7 +76,7 @@ test('an archive is, to the byte, what the format asks for', async () => {
 });
 
 /** Newer clients store containers this way, with metadata in one stream and file contents in another. */
-test('an archive whose contents are in a second file is read, too', async () => {
+test('reads a split archive whose file contents are in a second stream', async () => {
   const store = await new FolderDatastore(folder).begin({ type: 'ct', vmid: 100, time: 1 });
   const put = async (name: string, ...parts: readonly Buffer[]) => {
     const target = await store.beginIndex(name);
@@ -119,7 +119,7 @@ test('an archive whose contents are in a second file is read, too', async () => 
   await expect(pxarAsTar(damaged).next()).rejects.toThrow(/damaged|ends/);
 });
 
-test('a tree of GNU tar comes back with all that its files have', async () => {
+test('preserves contents and metadata in a round trip from GNU tar to pxar and back', async () => {
   const tree = join(folder, 'tree');
   await mkdir(join(tree, 'etc/ssh/日本'), { recursive: true });
   await writeFile(join(tree, 'etc/ssh/日本/語'), 'text\n', { mode: 0o640 });

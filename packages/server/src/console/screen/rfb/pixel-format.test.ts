@@ -21,18 +21,18 @@ const rgb565: PixelFormat = {
 const bytes = (format: PixelFormat, colour: number, compact = false) =>
   new PixelWriter(format, compact).bytesOf(colour).toString('hex');
 
-test('what is written is read back', () => {
+test('round-trips a pixel format', () => {
   for (const format of [ownFormat, rgb565]) expect(readPixelFormat(writePixelFormat(format))).toEqual(format);
 });
 
-test('colours as clients ask for them', () => {
+test('encodes colors in the pixel format requested by the client', () => {
   expect(bytes(ownFormat, 0x112233)).toBe('33221100');
   expect(bytes({ ...ownFormat, bigEndian: true }, 0x112233)).toBe('00112233');
   expect(bytes(rgb565, 0xff0000)).toBe('f800');
   expect(bytes({ ...rgb565, bigEndian: false }, 0x00ff00)).toBe('e007');
 });
 
-test('pixels of ZRLE: three bytes where the fourth holds nothing', () => {
+test('encodes ZRLE pixels in three bytes when the fourth byte is unused', () => {
   expect(bytes(ownFormat, 0x112233, true)).toBe('332211');
   expect(bytes({ ...ownFormat, bigEndian: true }, 0x112233, true)).toBe('112233');
   const high = { ...ownFormat, redShift: 24, greenShift: 16, blueShift: 8 };

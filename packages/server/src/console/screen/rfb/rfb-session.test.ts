@@ -42,7 +42,7 @@ function expectSamePicture(client: TestClient, screen: TerminalScreen): void {
 }
 
 test.each(['3', '7', '8'])(
-  'a client of version 3.%s logs in; the first 8 bytes of the password count',
+  'authenticates a version 3.%s client with the first 8 bytes of the password',
   async (minor) => {
     const { client } = open();
     expect(await client.logIn('secret-a', `RFB 003.00${minor}\n`)).toBe('CT 100');
@@ -50,7 +50,7 @@ test.each(['3', '7', '8'])(
   },
 );
 
-test('a wrong password is refused with a reason, and the connection ends', async () => {
+test('rejects a wrong password with a reason and closes the connection', async () => {
   const { client, end } = open();
   await expect(client.logIn('secret')).rejects.toThrow('wrong password');
   expect((await end).message).toBe('wrong password');
@@ -59,7 +59,7 @@ test('a wrong password is refused with a reason, and the connection ends', async
 test.each([
   ['Raw', []],
   ['ZRLE', [zrle]],
-])('%s: the picture arrives as a whole, then only what has changed', async (_name, encodings) => {
+])('%s: sends the full screen first, then only the changed areas', async (_name, encodings) => {
   const { client, screen } = open();
   await client.logIn('secret-a');
   client.setEncodings(...encodings);
@@ -83,7 +83,7 @@ test.each([
   expectSamePicture(client, screen);
 });
 
-test('a client asks for another size, within limits', async () => {
+test('resizes the screen on request and rejects unsupported sizes and layouts', async () => {
   const { client, screen, sizes } = open();
   await client.logIn('secret-a');
   client.setEncodings(zrle, -308, -239);
@@ -111,7 +111,7 @@ test('a client asks for another size, within limits', async () => {
   expect(await ask(400, 300, 2)).toMatchObject({ x: 1, y: 3 });
 });
 
-test('keys and pasted text reach the program, byte by byte as well', async () => {
+test('forwards keys and pasted text to the program when messages arrive one byte at a time', async () => {
   const { client, input } = open();
   await client.logIn('secret-a');
   const key = (keysym: number) => {
@@ -128,7 +128,7 @@ test('keys and pasted text reach the program, byte by byte as well', async () =>
   await expect.poll(() => input).toEqual(['a', 'one\rtwo[201~', 'b']);
 });
 
-test('a clipboard that nobody would paste is passed over', async () => {
+test('skips an oversized clipboard message and processes the next message', async () => {
   const { client, input } = open();
   await client.logIn('secret-a');
   const head = Buffer.of(6, 0, 0, 0, 0, 0, 0, 0);
@@ -142,7 +142,7 @@ test('a clipboard that nobody would paste is passed over', async () => {
 test.each([
   ['another protocol', 'GET / HTTP/1.1\r\n', /not a supported RFB version/],
   ['a security type that was not on offer', 'RFB 003.008\n\x01', /security type 1/],
-])('%s ends the connection', async (_name, bytes, reason) => {
+])('closes the connection during the handshake on %s', async (_name, bytes, reason) => {
   const { client, end } = open();
   client.stream.write(Buffer.from(bytes, 'latin1'));
   expect((await end).message).toMatch(reason);
@@ -152,7 +152,7 @@ test.each([
   ['an unknown message', Buffer.of(77), /unknown message type 77/],
   ['a colour map', Buffer.concat([Buffer.of(0, 0, 0, 0, 8, 8, 0, 0), Buffer.alloc(12)]), /true colour/],
   ['an impossible pixel', Buffer.concat([Buffer.of(0, 0, 0, 0, 24, 24, 0, 1), Buffer.alloc(12)]), /24 bits/],
-])('%s ends the connection', async (_name, bytes, reason) => {
+])('closes the connection after login on %s', async (_name, bytes, reason) => {
   const { client, end } = open();
   await client.logIn('secret-a');
   client.stream.write(bytes);

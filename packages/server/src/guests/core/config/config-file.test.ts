@@ -36,7 +36,7 @@ cores: 3
 `;
 
 describe('parseConfigFile', () => {
-  it('reads every kind of section', () => {
+  it('parses every section type', () => {
     expect(plain(parse(full))).toEqual({
       properties: {
         description: 'A web server\n日本語: 100% sure',
@@ -83,7 +83,7 @@ describe('parseConfigFile', () => {
     ['a repeated key', 'cores: 2\ncores: 3\n', 2, "duplicate key 'cores'"],
     ['a repeated section', '[a1]\n[b1]\n[a1]\n', 3, 'duplicate section [a1]'],
     ['an odd section', '[no spaces please]\n', 1, 'is not a valid section name'],
-  ])('refuses %s and names path and line', (_what, text, line, problem) => {
+  ])('rejects %s and reports the path and line number', (_what, text, line, problem) => {
     expect(() => parse(text)).toThrowError(
       expect.objectContaining({
         code: 'failed',
@@ -96,11 +96,11 @@ describe('parseConfigFile', () => {
 });
 
 describe('serializeConfigFile', () => {
-  it('writes back exactly what it read', () => {
+  it('reproduces the parsed text exactly', () => {
     expect(serializeConfigFile(parse(full))).toBe(full);
   });
 
-  it('sorts keys and leaves empty sections out', () => {
+  it('sorts keys and omits empty sections', () => {
     const file = newConfigFile({ scsi0: 'b', name: 'a', cores: '1', description: 'x' });
     expect(serializeConfigFile(file)).toBe('#x\ncores: 1\nname: a\nscsi0: b\n');
   });
@@ -112,11 +112,11 @@ describe('serializeConfigFile', () => {
     ['a key that would open a section', newConfigFile({ '[x]': '1' })],
     ['a snapshot called PENDING', { ...newConfigFile({}), snapshots: { pending: {} } }],
     ['a snapshot with a bracket', { ...newConfigFile({}), snapshots: { 'a]b': {} } }],
-  ])('refuses %s', (_what, file) => {
+  ])('rejects %s', (_what, file) => {
     expect(() => serializeConfigFile(file)).toThrowError(expect.objectContaining({ code: 'parameter' }));
   });
 
-  it('returns to the same document from 500 random ones', () => {
+  it('round-trips 500 random configs', () => {
     const random = generator(20240229);
     for (let i = 0; i < 500; i++) {
       const file = randomFile(random);
@@ -170,14 +170,14 @@ function randomFile(random: (below: number) => number): GuestConfigFile {
   return { properties: properties(), pending, snapshots: sections(), special: sections() };
 }
 
-it('keeps the variables of an environment apart, without the NUL that no store takes', () => {
+it('writes each environment variable on its own line, without NUL separators', () => {
   const properties = { env: 'A=1\0B=x y', hostname: 'back\\0slash' };
   const text = serializeConfigFile(newConfigFile(properties));
   expect(text).toBe('hostname: back\\0slash\nlxc.environment.runtime: A=1\nlxc.environment.runtime: B=x y\n');
   expect(parse(text).properties).toEqual(properties);
 });
 
-describe('the document of a container', () => {
+describe('container config', () => {
   const text = `arch: amd64
 lxc.environment.runtime: A=1
 lxc.environment.runtime: B=two words
@@ -191,7 +191,7 @@ delete: net1
 arch: amd64
 `;
 
-  it('has pending changes and variables of its environment as Proxmox VE writes them', () => {
+  it('reads and writes pending changes and environment variables in the Proxmox VE format', () => {
     const file = parse(text);
     expect(plain(file)).toEqual({
       properties: { arch: 'amd64', env: 'A=1\0B=two words', lxc: 'lxc.idmap: u 0 100000 65536' },
@@ -202,7 +202,7 @@ arch: amd64
     expect(serializeConfigFile(file, 'lxc')).toBe(text);
   });
 
-  it('is read as earlier versions wrote it', () => {
+  it('parses the legacy `env` line and [PENDING] header', () => {
     const earlier = 'arch: amd64\nenv: A=1\\0B=two words\n\n[PENDING]\ncores: 2\n';
     expect(serializeConfigFile(parse(earlier), 'lxc')).toBe(
       'arch: amd64\nlxc.environment.runtime: A=1\nlxc.environment.runtime: B=two words\n\n[pve:pending]\ncores: 2\n',

@@ -20,7 +20,7 @@ const waitingFor = (properties: Record<string, string>, removed: readonly string
   pending: { properties, delete: Object.fromEntries(removed.map((key) => [key, { force: false }])) },
 });
 
-it('tells why what waits now waits, until it is tried again or goes', async () => {
+it('reports why a change is pending until the change is retried or reverted', async () => {
   const file = waitingFor({ net0: 'b', memory: '64' }, ['mp0']);
   const outcomes = {
     net0: failed(new Error('no bridge')),
@@ -38,7 +38,7 @@ it('tells why what waits now waits, until it is tried again or goes', async () =
   expect(existsSync(path)).toBe(false);
 });
 
-it('knows no reasons of a file that is none', async () => {
+it('returns no reasons if the file is corrupt', async () => {
   await writeFile(path, '{"net0":');
   expect(waitingReasons(path, waitingFor({ net0: 'b' }))).toEqual({});
 });

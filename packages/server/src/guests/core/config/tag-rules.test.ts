@@ -24,11 +24,14 @@ test.each([
   ['user-tag-access: user-allow=list,user-allow-list=x;y\n', undefined, 'x;blue', ['blue']],
   ['user-tag-access: user-allow=existing,user-allow-list=x\n', undefined, 'x;blue;new', ['new']],
   ['user-tag-access: user-allow=existing\nregistered-tags: blue\n', undefined, 'blue', ['blue']],
-])('%j: %s to %s', async (options, before, after, forbidden) => {
-  expect(forbiddenTags(tagRules(await storeWith(options)), before, after)).toEqual(forbidden);
-});
+])(
+  'reports the forbidden tags under options %j for a change from %s to %s',
+  async (options, before, after, forbidden) => {
+    expect(forbiddenTags(tagRules(await storeWith(options)), before, after)).toEqual(forbidden);
+  },
+);
 
-test('what is offered', async () => {
+test('offers the registered, allowed and in-use tags', async () => {
   expect(knownTags(await storeWith('registered-tags: prod\n'))).toEqual(['blue', 'green', 'prod']);
   expect(knownTags(await storeWith('user-tag-access: user-allow=list,user-allow-list=x\n'))).toEqual(['x']);
 });

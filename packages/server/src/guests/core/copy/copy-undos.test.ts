@@ -49,21 +49,21 @@ async function configure(vmid: number, properties: Record<string, string>): Prom
 }
 const settle = () => undos.run({ name: settleRenameUndo, args: { from, to, vmid: 100 } });
 
-test('a volume that no configuration names by its new name gets the old one back, also when asked twice', async () => {
+test('restores the old volume name if no config references the new one, and is idempotent', async () => {
   await writeFile(image('200/vm-200-disk-0.raw'), 'x');
   await settle();
   await settle();
   expect(await images()).toEqual(['100/vm-100-disk-0.raw']);
 });
 
-test('a rename that broke off while the image had both names leaves the old one', async () => {
+test('keeps only the old name if the rename was interrupted while the image had both names', async () => {
   await writeFile(image('100/vm-100-disk-0.raw'), 'x');
   await link(image('100/vm-100-disk-0.raw'), image('200/vm-200-disk-0.raw'));
   await settle();
   expect(await images()).toEqual(['100/vm-100-disk-0.raw']);
 });
 
-test('a volume that has gone over stays there', async () => {
+test('keeps the new name if the reassignment completed', async () => {
   await configure(100, {});
   await configure(200, { scsi0: `${to},size=1G` });
   await writeFile(image('200/vm-200-disk-0.raw'), 'x');
@@ -71,7 +71,7 @@ test('a volume that has gone over stays there', async () => {
   expect(await images()).toEqual(['200/vm-200-disk-0.raw']);
 });
 
-test('the name may belong to another volume of the other guest by now', async () => {
+test('keeps an unrelated volume of the target guest that has since taken the new name', async () => {
   await configure(200, { scsi0: `${to},size=1G` });
   for (const name of ['100/vm-100-disk-0.raw', '200/vm-200-disk-0.raw']) await writeFile(image(name), name);
   await expect(settle()).rejects.toThrow("guest 200 on node 'test1' uses it");

@@ -21,7 +21,7 @@ const base = parseConfigFile(text.replace('lock: backup\n', ''), 'x');
 const take = (file: typeof base, name: string) =>
   withFinished(withPrepared(file, { name, description: `of ${name}`, time: 1_700_000_000 }), name);
 
-it('writes the sections that Proxmox VE writes', () => {
+it('writes snapshot sections in the Proxmox VE format', () => {
   const prepared = withPrepared(base, { name: 'one', description: 'a\nb', time: 5 });
   expect(serializeConfigFile(prepared)).toBe(`#my guest
 cores: 2
@@ -48,7 +48,7 @@ vmgenid: 11111111-1111-1111-1111-111111111111
   expect(second.snapshots.one?.snapstate).toBeUndefined();
 });
 
-it('gives children to the grandparent', () => {
+it('reparents the children of a removed snapshot', () => {
   const three = take(take(take(base, 'one'), 'two'), 'three');
   const left = withoutSnapshot(three, 'two');
   expect(left.snapshots.three?.parent).toBe('one');
@@ -58,7 +58,7 @@ it('gives children to the grandparent', () => {
   expect(withoutSnapshot(rootless, 'three').properties.parent).toBeUndefined();
 });
 
-it('goes back with the notes of now and another generation id', () => {
+it('keeps the current description and sets a new vmgenid on rollback', () => {
   const changed = { ...take(base, 'one') };
   const now = { ...changed, properties: { ...changed.properties, cores: '8', description: 'new notes' } };
   const back = rolledBack(now, 'one', 'fresh').properties;
@@ -73,7 +73,7 @@ it('lists the current state last', () => {
   ]);
 });
 
-it('refuses names that are taken, reserved or none', () => {
+it('rejects duplicate, reserved and invalid snapshot names', () => {
   const file = take(base, 'one');
   expect(() => demandFreeName(file, 'one')).toThrow(/already used/);
   expect(() => demandFreeName(file, 'Current')).toThrow(/reserved/);

@@ -17,12 +17,12 @@ afterEach(() => rmSync(group, { recursive: true }));
 const values = () =>
   ['max', 'high'].map((name) => readFileSync(join(group, `memory.${name}`), 'utf8').trim());
 
-it('refuses a limit below what the processes use, which would kill them', () => {
+it('rejects a limit below the current usage and leaves the cgroup unchanged', () => {
   expect(() => setMemoryLimit(group, 256 * mib)).toThrow(/uses 300 MiB of memory.* 256 MiB/);
   expect(values()).toEqual([String(1024 * mib), 'max']);
 });
 
-it('accepts any other', () => {
+it('accepts a limit at or above the current usage', () => {
   for (const size of [300, 2048]) {
     setMemoryLimit(group, size * mib);
     expect(values()).toEqual([String(size * mib), 'max']);

@@ -3,11 +3,11 @@ import { mountIds } from './idmapped-mounts.ts';
 
 const ids = [{ container: 0, host: 100_000, count: 65_536 }];
 
-it('passthrough: the disk has the ids of the container', () => {
+it("maps on-disk IDs like the container's own IDs with passthrough", () => {
   expect(mountIds(ids, 'passthrough')).toEqual(ids);
 });
 
-it('exceptions are translated, everything else stays as it is on the disk', () => {
+it('translates the listed exceptions and leaves all other IDs unchanged', () => {
   expect(mountIds(ids, 'u:1000:33:1;g:0:0:10')).toEqual([
     { kind: 'user', container: 100_000, host: 100_000, count: 1000 },
     { kind: 'user', container: 33, host: 101_000, count: 1 },
@@ -17,7 +17,7 @@ it('exceptions are translated, everything else stays as it is on the disk', () =
   ]);
 });
 
-it('an exception beyond the ids of the container has no effect', () => {
+it("ignores an exception outside the container's ID range", () => {
   expect(mountIds(ids, 'u:70000:5:10')).toEqual([
     { kind: 'user', container: 100_000, host: 100_000, count: 65_536 },
     { kind: 'group', container: 100_000, host: 100_000, count: 65_536 },

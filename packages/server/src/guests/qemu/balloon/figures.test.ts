@@ -12,7 +12,7 @@ const stats = {
   'stat-minor-faults': -1,
 };
 
-test('what the driver knows, and what can still be used instead of what is empty', () => {
+test('omits unknown statistics and reports available memory as free', () => {
   expect(parseStats({ 'last-update': 5, stats })).toEqual({
     time: 5,
     total: 1000,
@@ -22,13 +22,13 @@ test('what the driver knows, and what can still be used instead of what is empty
   });
 });
 
-test('an older driver tells free memory only', () => {
+test('falls back to free memory if the driver does not report available memory', () => {
   expect(parseStats({ 'last-update': 5, stats: { ...stats, 'stat-available-memory': unknown } })?.free).toBe(
     100,
   );
 });
 
-test('nothing before the first report', () => {
+test('returns undefined before the first valid report', () => {
   expect(parseStats({ 'last-update': 0, stats })).toBeUndefined();
   expect(parseStats({ 'last-update': 5, stats: { 'stat-total-memory': unknown } })).toBeUndefined();
 });

@@ -32,40 +32,40 @@ function settle(others: number, guests: BalloonGuest[], rounds = 200): number[] 
   return now.map((one) => Math.round(one.actual / mib));
 }
 
-test('with room enough all guests grow step by step to their whole memory', () => {
+test('grows all guests step by step to their maximum when memory is plentiful', () => {
   expect(targets(4000, guest(100, 1000), guest(101, 4096))).toEqual({ 100: 1100 });
   expect(targets(4000, guest(100, 4090))).toEqual({ 100: 4096 });
   expect(settle(0, [guest(100, 512), guest(101, 1024)])).toEqual([4096, 4096]);
 });
 
-test('under pressure they give back, a step at a time, never below their minimum', () => {
+test('shrinks guests step by step under memory pressure, never below their minimum', () => {
   expect(targets(9000, guest(100, 2000), guest(101, 512))).toEqual({ 100: 1900 });
   expect(targets(9000, guest(100, 560))).toEqual({ 100: 512 });
   expect(settle(8000, [guest(100, 4096), guest(101, 2048, 5000)])).toEqual([512, 512]);
 });
 
-test('what is above the minimum is divided by shares', () => {
+test('divides the memory above the minimums by shares', () => {
   const [small = 0, large = 0] = settle(5000, [guest(100, 2000, 1000), guest(101, 2000, 3000)]);
   expect((large - 512) / (small - 512)).toBeGreaterThan(2.5);
   expect(5000 + small + large).toBeGreaterThan(8192 - 25);
   expect(5000 + small + large).toBeLessThanOrEqual(8192 + 25);
 });
 
-test('a guest that came later gets its part from one that has more than its part', () => {
+test('moves memory from a guest above its share to a newly started guest', () => {
   const changes = targets(8192, guest(100, 3000), guest(101, 512));
   expect(changes).toEqual({ 100: 2900 });
   const [first = 0, second = 0] = settle(4680, [guest(100, 3000), guest(101, 512)]);
   expect(Math.abs(first - second)).toBeLessThan(150);
 });
 
-test('nobody grows by more than there is', () => {
+test("limits total growth to the host's spare memory", () => {
   const changes = targets(8192 - 120, guest(100, 1000), guest(101, 1000), guest(102, 1000));
   const given = Object.values(changes).reduce((total, size) => total + size - 1000, 0);
   expect(given).toBeGreaterThan(0);
   expect(given).toBeLessThanOrEqual(121);
 });
 
-test('at rest nothing moves', () => {
+test('makes no changes when memory is balanced', () => {
   expect(targets(8192, guest(100, 2000), guest(101, 2000))).toEqual({});
   expect(targets(8190, guest(100, 2000))).toEqual({});
   expect(targets(9999)).toEqual({});

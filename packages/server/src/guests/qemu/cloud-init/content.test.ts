@@ -76,7 +76,7 @@ config:
 `;
 
 describe('nocloud', () => {
-  it('has user data, network version 1 and an instance id of both', () => {
+  it('generates user data, a version 1 network config and an instance ID that hashes both', () => {
     const { label, files } = cloudInitContent(settings(web));
     expect(label).toBe('cidata');
     const id = createHash('sha1')
@@ -90,7 +90,7 @@ describe('nocloud', () => {
     });
   });
 
-  it("takes the node's name service and the VMID where nothing is said", () => {
+  it("defaults to the node's DNS settings and a host name based on the VMID", () => {
     const files = filesOf({ ciuser: 'root', ciupgrade: false });
     expect(files['user-data']).toBe(
       '#cloud-config\nhostname: VM100\nmanage_etc_hosts: true\nfqdn: VM100\nuser: root\ndisable_root: False\n' +
@@ -101,12 +101,12 @@ describe('nocloud', () => {
     );
   });
 
-  it('another address is another instance', () => {
+  it('changes the instance ID when an IP address changes', () => {
     const other = { ...web, ipconfig0: 'ip=192.0.2.6/23' };
     expect(filesOf(other)['meta-data']).not.toBe(filesOf(web)['meta-data']);
   });
 
-  it("has the caller's own files instead", () => {
+  it('uses custom files in place of generated ones, up to 3 MiB', () => {
     const { files } = cloudInitContent(settings(web), { user: 'mine', vendor: 'theirs' });
     expect(files).toMatchObject({
       'user-data': 'mine',
@@ -117,7 +117,7 @@ describe('nocloud', () => {
   });
 });
 
-describe('several network devices', () => {
+describe('multiple network devices', () => {
   const netDevices: QemuConfig = {
     net0: 'virtio=BC:24:11:00:00:01',
     net1: 'virtio=BC:24:11:00:00:02',
@@ -132,7 +132,7 @@ describe('several network devices', () => {
     searchdomain: 'a.example b.example',
   };
 
-  it('have their addresses in nocloud, those without ipconfigN none', () => {
+  it('configures only devices that have an ipconfigN key in nocloud format', () => {
     const network = filesOf(netDevices)['network-config'] ?? '';
     const types = [...network.matchAll(/name: (eth\d+)|- type: (\w+4|\w+6|ipv6_slaac|manual|static)$/gm)];
     expect(types.map(([, name, type]) => name ?? type)).toEqual([
@@ -142,7 +142,7 @@ describe('several network devices', () => {
     expect(network).toContain("search:\n      - 'a.example'\n      - 'b.example'\n");
   });
 
-  it('and in a config drive', () => {
+  it('configures only devices that have an ipconfigN key in configdrive2 format', () => {
     const network = filesOf({ ...netDevices, citype: 'configdrive2' })['openstack/content/0000'] ?? '';
     expect(network.match(/^(?:auto|iface) eth.*$/gm)).toEqual([
       ...['auto eth0', 'iface eth0 inet dhcp', 'iface eth0 inet6 dhcp'],
@@ -154,7 +154,7 @@ describe('several network devices', () => {
 });
 
 describe('configdrive2', () => {
-  it('has interfaces(5), network data and a uuid', () => {
+  it('generates an interfaces(5) file, network data and a UUID', () => {
     const { label, files } = cloudInitContent(settings({ ...web, citype: 'configdrive2' }));
     const network = (mac0: string, mac1: string) => `auto lo
 iface lo inet loopback
@@ -188,7 +188,7 @@ ${mac1}`;
     });
   });
 
-  it('says to Linux what cloud-init does not read in interfaces(5): both addresses of a network device, and DNS', () => {
+  it('writes dual-stack addresses and DNS to network_data.json for Linux guests', () => {
     const config: QemuConfig = {
       ...web,
       net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr0,mtu=1400',
@@ -229,7 +229,7 @@ ${mac1}`;
     });
   });
 
-  it("leaves the network to the caller's own file, and makes vendor data JSON", () => {
+  it('omits network_data.json for a custom network file and encodes vendor data as JSON', () => {
     const { files } = cloudInitContent(settings({ ...web, citype: 'configdrive2' }), {
       network: 'auto eth0\n',
       vendor: '#cloud-config\n',
@@ -241,7 +241,7 @@ ${mac1}`;
     expect(files).not.toHaveProperty(['openstack/latest/network_data.json']);
   });
 
-  it('is what Windows gets, with password and keys where cloudbase-init looks for them', () => {
+  it('is the default for Windows and puts the password and keys where cloudbase-init reads them', () => {
     const { label, files } = cloudInitContent(settings({ ...web, ostype: 'win11', cipassword: 'se: cret' }));
     expect(label).toBe('config-2');
     expect(JSON.parse(String(files['openstack/latest/meta_data.json']))).toMatchObject({
@@ -254,7 +254,7 @@ ${mac1}`;
   });
 });
 
-it('opennebula has one script', () => {
+it('generates a single context script for opennebula', () => {
   const { label, files } = cloudInitContent(settings({ ...web, citype: 'opennebula' }));
   expect(label).toBe('CONTEXT');
   expect(files).toEqual({
@@ -285,7 +285,7 @@ NETWORK=YES
   });
 });
 
-it('dumps hide the password, and the instance id stays the true one', () => {
+it('masks the password in dumps without changing the instance ID', () => {
   expect(dumpCloudInit(settings(web), 'user', false)).toContain('password: **********\n');
   expect(dumpCloudInit(settings(web), 'user', true)).toBe(webUser);
   expect(dumpCloudInit(settings(web), 'network', false)).toBe(webNetwork);
@@ -299,11 +299,11 @@ test.each([
   ['with a byte order mark', Buffer.from('\ufeff#cloud-config\n'), '#cloud-config\n'],
   ['UTF-16, as Windows saves it', Buffer.from('\ufeff#cloud-config\n', 'utf16le'), '#cloud-config\n'],
   ['UTF-16, the other way round', Buffer.from('\ufeff# ü\n', 'utf16le').swap16(), '# ü\n'],
-])('a snippet %s', (_what, bytes, text) => {
+])('reads a snippet (%s)', (_what, bytes, text) => {
   expect(fileContent(bytes)).toEqual(text ?? bytes);
 });
 
-it('reads resolv.conf without servers that only this machine reaches', () => {
+it('skips loopback name servers when parsing resolv.conf', () => {
   const text = 'domain a\nnameserver 127.0.0.53\n# nameserver 9.9.9.9\nnameserver 192.0.2.53\nsearch b c\n';
   expect(parseResolvConf(text)).toEqual({ servers: ['192.0.2.53'], search: ['b', 'c'] });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { withoutBootDevice } from './boot-order.ts';
 
-test('a device that goes leaves the boot order; the last one takes the order along', () => {
+test('removes the device from the boot order, and drops the boot key if it was the only device', () => {
   expect(withoutBootDevice({ boot: 'order=scsi0;net0', name: 'a' }, 'scsi0')).toEqual({
     boot: 'order=net0',
     name: 'a',
@@ -9,7 +9,7 @@ test('a device that goes leaves the boot order; the last one takes the order alo
   expect(withoutBootDevice({ boot: 'order=scsi0', name: 'a' }, 'scsi0')).toEqual({ name: 'a' });
 });
 
-test('an order without the device, of the older form or empty stays as it is', () => {
+test('leaves the boot order unchanged if it is in legacy format, is empty or lacks the device', () => {
   for (const boot of ['cdn', 'order=', 'order=scsi10;net0']) {
     expect(withoutBootDevice({ boot }, 'scsi1')).toEqual({ boot });
   }

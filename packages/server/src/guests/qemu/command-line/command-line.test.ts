@@ -28,7 +28,7 @@ describe('golden cases', () => {
     expect(text).toBe(existsSync(argsFile) ? readFileSync(argsFile, 'utf8') : '(no golden file)');
   });
 
-  it('has a configuration for every expected result', () => {
+  it('has a config for every golden file', () => {
     const results = readdirSync(casesFolder).filter((name) => name.endsWith('.args'));
     expect(results.map((name) => name.slice(0, -'.args'.length)).sort()).toEqual(caseNames());
   });
@@ -39,7 +39,7 @@ function commandLine(properties: Record<string, string>, host: Partial<QemuHost>
   return qemuCommandLine(config, { ...exampleHost(config), ...host });
 }
 
-describe('what cannot be is refused with the key and the reason', () => {
+describe('errors for invalid or unsupported configs', () => {
   const disk = 'local:100/vm-100-disk-0.qcow2';
   const mac = 'virtio=BC:24:11:00:00:01';
   it.each<[Record<string, string>, string, Partial<QemuHost>?]>([
@@ -118,22 +118,22 @@ describe('what cannot be is refused with the key and the reason', () => {
     [{ bios: 'ovmf', efidisk0: disk }, 'failed: efidisk0: its volume', { volumes: {} }],
     [{ args: '-name "open' }, 'parameter: args: a quote is not closed'],
     [{}, "unsupported: the path '/", { runDir: `/${'long/'.repeat(20)}` }],
-  ])('%j: %s', (properties, expected, host) => {
+  ])('rejects %j with %s', (properties, expected, host) => {
     const [code, ...text] = expected.split(': ');
     expect(() => commandLine(properties, host)).toThrowError(
       expect.objectContaining({ code, message: expect.stringContaining(text.join(': ')) }),
     );
   });
 
-  it('names every wrong value at once', () => {
+  it('reports all invalid values in one error', () => {
     expect(() => requireQemuConfig({ cores: '0', net0: 'bridge=vmbr0', name: 'ok' }, 100)).toThrowError(
       /VM 100 has invalid values: cores: value must have a minimum value of 1; net0: invalid format/,
     );
   });
 });
 
-describe('values cannot leave their place', () => {
-  it('doubles commas', () => {
+describe('escaping of option values', () => {
+  it('escapes commas by doubling them', () => {
     expect(optionText('ide-hd', { serial: 'a,bootindex=0', ro: false, x: undefined })).toBe(
       'ide-hd,serial=a,,bootindex=0,ro=off',
     );
@@ -141,7 +141,7 @@ describe('values cannot leave their place', () => {
     expect(line.find((arg) => arg.startsWith('ide-hd'))).toContain('serial=a,,bootindex=0');
   });
 
-  it('keeps a folder with a comma together', () => {
+  it('escapes a comma in the run directory path', () => {
     const line = commandLine({}, { runDir: '/data,1/run' });
     expect(line).toContain('socket,id=qmp,path=/data,,1/run/100.qmp,server=on,wait=off');
     expect(line).toContain('unix:/data,,1/run/100.vnc,password=on');
@@ -160,12 +160,12 @@ describe('splitWords', () => {
     ['', []],
     ['"open', undefined],
     ["'open", undefined],
-  ])('%j', (text, words) => {
+  ])('parses %j', (text, words) => {
     expect(splitWords(text)).toEqual(words);
   });
 });
 
-it('startCommands: cables, balloon target, statistics', () => {
+it('startCommands sets the link state, balloon target and statistics interval', () => {
   const config = requireQemuConfig(
     {
       memory: '2048',

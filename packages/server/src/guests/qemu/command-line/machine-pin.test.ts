@@ -15,7 +15,7 @@ describe('pinMachine', () => {
     // For an existing VM, the version is pinned only when `machine` itself changes.
     [{ machine: 'q35' }, windows, 'pc-q35-7.2'],
     [{ memory: '2048' }, windows, undefined],
-  ])('%j on %j: %s', (values, present, machine) => {
+  ])('given values %j and current config %j, sets machine to %s', (values, present, machine) => {
     expect(pinMachine(values, present, '7.2.22').machine).toBe(machine);
   });
 });
@@ -33,7 +33,7 @@ describe('typeForStart', () => {
     [{ ostype: 'win10', machine: 'pc-q35-6.1' }, 'pc-q35-6.1', 'pc-q35-6.1'],
     [{ ostype: 'l26', machine: 'q35', meta: 'creation-qemu=6.2.0' }, 'q35', 'q35'],
     [{}, 'pc', 'pc'],
-  ])('%j: %s, before hardware versions %s', (properties, machine, older) => {
+  ])('starts %j as %s with hardware version 2 and as %s with version 1', (properties, machine, older) => {
     expect([start(properties, 2), start(properties, 1)]).toEqual([machine, older]);
   });
 });

@@ -11,17 +11,17 @@ test.each([
   // An unversioned type resolves to the newest version of the installed QEMU.
   ['q35', [10, 0, 1], true],
   ['pc', [10, 1, 0], false],
-] as const)('%s is at least %j: %s', (type, [major, minor, revision], expected) => {
+] as const)('checks whether %s is at least %j (expects %s)', (type, [major, minor, revision], expected) => {
   expect(isAtLeast(machineVersion(type, [10, 0]), major, minor, revision)).toBe(expected);
 });
 
-describe('runningMachineType: what a saved state is started with again', () => {
+describe('runningMachineType', () => {
   test.each([
     ['q35', 'pc-q35-9.2-machine', 'pc-q35-9.2+pve1'],
     ['pc-q35-9.2', 'pc-q35-9.2-machine', 'pc-q35-9.2'],
     ['pc-i440fx-9.2+pve1', 'pc-i440fx-9.2-machine', 'pc-i440fx-9.2+pve1'],
     [undefined, 'pc-i440fx-7.2-machine', 'pc-i440fx-7.2'],
-  ])('%s on %s: %s', (machine, qomType, expected) => {
+  ])('resolves configured type %s and QOM type %s to %s', (machine, qomType, expected) => {
     const config = requireQemuConfig(machine === undefined ? {} : { machine }, 100);
     expect(runningMachineType(config, qomType)).toBe(expected);
   });

@@ -20,7 +20,7 @@ const full = {
   reason: 'full',
 };
 
-test('the last error of each disk is kept: one that paused until the guest goes on, others for a while', () => {
+test('keeps a disk error that paused the VM until it resumes, and other errors for a limited time', () => {
   const errors = new BlockErrors();
   errors.hear(event(full));
   errors.hear(event({ ...full, 'node-name': 'drive-virtio1-2', action: 'report', nospace: false }));
@@ -36,11 +36,11 @@ test.each([
   ['/machine/peripheral/scsi10/whatever', 'scsi10'],
   ['/machine/peripheral/virtio0/virtio-backend', 'virtio0'],
   ['/machine/unattached/device[3]', undefined],
-])('the drive of the device %s', (device, key) => {
+])('finds the drive key for device path %s', (device, key) => {
   expect(keyOfDevice(device)).toBe(key);
 });
 
-test('a guest goes on only when all that paused it is want of space, and there is some', () => {
+test('resumes a VM only if all pausing errors are out-of-space errors and enough space is free', () => {
   const disk = { key: 'scsi0', operation: 'write', reason: 'full', noSpace: true, paused: true };
   const small = (free: number) => ({ ...disk, storage: { name: 's', space: { free, total: 100 * mib } } });
   expect(hasRoomAgain([small(9 * mib)])).toBe(false);
@@ -52,7 +52,7 @@ test('a guest goes on only when all that paused it is want of space, and there i
   expect(enoughRoom({ free: 63 * mib, total: 1e15 })).toBe(false);
 });
 
-test('a storage that is not there is named', () => {
+test('names the unavailable storage in the disk warning', () => {
   const disk = { key: 'scsi0', volid: 'nas:1/a.qcow2', operation: 'read', reason: 'gone', noSpace: false };
   const text = String(failingDiskText({ ...disk, paused: true, storage: { name: 'nas' } }));
   expect(text).toMatch(
@@ -66,18 +66,18 @@ test.each([
   ['dimm12', 'memory'],
   ['cpu2', 'vcpus'],
   ['balloon0', undefined],
-])('whose change waits for the device %s', (device, key) => {
+])('finds the pending config key for released device %s', (device, key) => {
   expect(keyOfReleased(device)).toBe(key);
 });
 
-test('the drive that a line of QEMU is about', () => {
+test('extracts the drive key and path from a QEMU error line', () => {
   const line =
     '-blockdev {"node-name":"drive-scsi0","file":{"filename":"/a \\"b\\".raw"}}: Failed to get "write" lock';
   expect(subjectOf(line)).toEqual({ key: 'scsi0: ', path: '/a "b".raw' });
   expect(subjectOf('out of memory')).toEqual({ key: '', path: '' });
 });
 
-test('of a drive with wrong options at least the volume is known', () => {
+test('salvages the volume from a drive value with invalid options', () => {
   const volid = 'local:100/vm-100-disk-0.qcow2';
   expect(salvageDrive('scsi0', `${volid},iops=fast,size=1G`)).toEqual({ file: volid });
   expect(salvageDrive('ide2', `file=${volid},what=1,media=cdrom`)).toMatchObject({
@@ -87,7 +87,7 @@ test('of a drive with wrong options at least the volume is known', () => {
   expect(salvageDrive('scsi0', 'iops=fast')).toBeUndefined();
 });
 
-test('of a damaged document all that can be read is there, and every bad line is named', () => {
+test('salvages the valid lines of a damaged config and reports each bad line', () => {
   const { file, problems } = salvageConfigFile(
     'cores: 2\nnonsense\nlock: backup\ncores: 3\n[??]\nname: lost\n[PENDING]\ncores: 4\n',
   );

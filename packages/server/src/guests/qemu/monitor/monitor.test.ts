@@ -60,13 +60,13 @@ async function monitored(answers: readonly ((id: number) => string)[]): Promise<
   await monitor.open();
 }
 
-test('an event in the same read as the first state is not lost', async () => {
+test('handles an event that arrives in the same read as the initial state', async () => {
   await monitored([(id) => status('prelaunch')(id) + event('RESUME'), status('running')]);
   await expect.poll(() => monitor.get(100)?.watch?.qmpstatus).toBe('running');
   expect(monitor.get(100)?.watch?.machine).toBe('pc-i440fx-7.2');
 });
 
-test('a question to a guest gets the connection, or says that it does not run', async () => {
+test('returns the connection of a running VM and rejects for a stopped one', async () => {
   await monitored([status('running')]);
   expect(await (await monitor.connection(100)).execute('query-status')).toEqual({ status: 'running' });
   await expect(monitor.connection(101)).rejects.toThrow('VM 101 not running');

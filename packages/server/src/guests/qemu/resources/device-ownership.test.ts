@@ -35,18 +35,21 @@ describe('grantUsbAccess', () => {
     ['2-4', ['/dev/bus/usb/002/012']],
     // Both matching devices are granted because QEMU may pick either.
     ['0951:1666', ['/dev/bus/usb/002/003', '/dev/bus/usb/002/012']],
-  ])('%s', (device, paths) => {
+  ])('grants access to the device nodes for %s', (device, paths) => {
     expect(grantUsbAccess('usb0', device, lend, folder)).toBe(true);
     expect(taken()).toEqual(paths);
   });
 
-  test.each(['1234:5678', '3-1', '1d6b:0002'])('%s is not there, or no device to lend', (device) => {
-    expect(grantUsbAccess('usb0', device, lend, folder)).toBe(false);
-    expect(taken()).toEqual([]);
-  });
+  test.each(['1234:5678', '3-1', '1d6b:0002'])(
+    'grants nothing for %s, which is missing or a root hub',
+    (device) => {
+      expect(grantUsbAccess('usb0', device, lend, folder)).toBe(false);
+      expect(taken()).toEqual([]);
+    },
+  );
 });
 
-test('grantPortAccess: paths of the node, not sockets', () => {
+test('grantPortAccess grants access to host device paths and skips sockets', () => {
   const config = requireQemuConfig(
     {
       serial0: 'socket',
@@ -60,7 +63,7 @@ test('grantPortAccess: paths of the node, not sockets', () => {
   expect(taken()).toEqual(['/dev/ttyS1', '/dev/parport0', '/dev/hwrng']);
 });
 
-test('what is not there is named with its key', () => {
+test('names the config key when a host device does not exist', () => {
   const config = requireQemuConfig({ serial1: '/dev/no-such-port' }, 100);
   expect(() => grantPortAccess({ config, user: { uid: 0, gid: 0 } } as GuestStart)).toThrow(
     "serial1: '/dev/no-such-port' does not exist on this node",

@@ -28,7 +28,7 @@ function helper(name: string): ChildProcess {
   return child;
 }
 
-test('the end of each helper is told once, whether it comes now or came before', async () => {
+test('reports each helper exit once, including an exit before the watch started', async () => {
   const [tpm, share] = [helper('100.tpm'), helper('100.vfs3')];
   helper('1100.tpm').kill('SIGKILL');
   tpm.kill('SIGKILL');
@@ -42,7 +42,7 @@ test('the end of each helper is told once, whether it comes now or came before',
   unwatch();
 });
 
-test('nothing is told after the watch has ended', async () => {
+test('reports nothing after the watch is stopped', async () => {
   const child = helper('100.tpm');
   let told = false;
   watchHelpers(dataPaths(root), 100, () => {

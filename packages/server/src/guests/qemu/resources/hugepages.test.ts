@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(sys, { recursive: true, force: true }));
 
-it('takes only the pages that are missing, and gives as many back', () => {
+it('allocates only the missing pages and releases the same number', () => {
   const taken = takePages(2, new Map([[undefined, 64]]), sys);
   expect(taken).toEqual([{ size: 2, count: 28 }]);
   expect(total()).toBe('38');
@@ -25,13 +25,13 @@ it('takes only the pages that are missing, and gives as many back', () => {
   expect(total()).toBe('10');
 });
 
-it('takes none when enough are free, and gives none back that others use', () => {
+it('allocates nothing if enough pages are free and never releases pages in use', () => {
   expect(takePages(2, new Map([[undefined, 8]]), sys)).toEqual([]);
   releasePages([{ size: 2, count: 9 }], sys);
   expect(total()).toBe('6');
 });
 
-it('all or nothing: what was taken for one NUMA node goes back when another has none', () => {
+it('rolls back earlier allocations when one NUMA node has no huge pages', () => {
   const needs = new Map<number | undefined, number>([
     [undefined, 64],
     [1, 64],
@@ -42,7 +42,7 @@ it('all or nothing: what was taken for one NUMA node goes back when another has 
   expect(total()).toBe('34');
 });
 
-it('any: pages of 1 GiB where the memory is a multiple of them', () => {
+it('prefers 1 GiB pages for hugepages=any if the memory size is a multiple of 1 GiB', () => {
   expect(wantedSizes('any', new Map([[undefined, 2048]]))).toEqual([1024, 2]);
   expect(wantedSizes('any', new Map([[undefined, 1536]]))).toEqual([2]);
   expect(() => wantedSizes('1024', new Map([[undefined, 1536]]))).toThrow(/1536 MiB is not a multiple/);

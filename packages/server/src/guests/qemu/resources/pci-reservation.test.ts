@@ -22,7 +22,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-test('what had a driver goes back to it, the rest stays, and one that fails keeps no other', () => {
+test('rebinds only functions that had a driver, and continues when one of them fails', () => {
   const paths = dataPaths(root);
   const probed: string[] = [];
   const host: PciHost = {

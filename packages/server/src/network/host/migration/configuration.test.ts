@@ -16,7 +16,7 @@ const address = (local: string, prefixlen: number, more = {}) => ({
   ...more,
 });
 
-test('the state of the kernel becomes a configuration of the same meaning', () => {
+test("converts the kernel's network state to an equivalent ifupdown2 config", () => {
   const links = [
     link('lo', { link_type: 'loopback', mtu: 65_536 }),
     link('eno1', { master: 'bond0' }),

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { compare, lost, mountedServers, type ReachCheck } from './reach.ts';
 
-test('servers of network file systems are found by their mounts, each once', () => {
+test('finds the distinct NFS and CIFS servers in the mount table', () => {
   const mounts = `31 1 8:1 / / rw - ext4 /dev/sda1 rw
 40 31 0:50 / /mnt/pve/a rw - nfs4 192.0.2.5:/a rw,vers=4.2,addr=192.0.2.5
 41 31 0:51 / /mnt/pve/b rw - nfs4 192.0.2.5:/b rw,vers=4.2,addr=192.0.2.5
@@ -15,7 +15,7 @@ test('servers of network file systems are found by their mounts, each once', () 
   ]);
 });
 
-test('what answered before has to answer after, a new gateway in the place of the old one', () => {
+test('reports targets that stopped responding, including a gateway that replaced a working one', () => {
   const one = (kind: ReachCheck['kind'], target: string, ok: boolean) => ({ kind, target, ok });
   const before = [
     one('gateway', '192.0.2.1', true),

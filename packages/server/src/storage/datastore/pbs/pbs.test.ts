@@ -78,36 +78,39 @@ async function fill(backup: NewBackup, contents: readonly (Buffer | undefined)[]
   backup.close();
 }
 
-test.each([undefined, DataKey.create()])('what is sent comes back, and is not sent again', async (key) => {
-  const store = datastore(key ? { key } : {});
-  const first = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
-  expect(await first.previous('drive-scsi0.img.fidx')).toBeUndefined();
-  await fill(first, disk('a'));
-  expect(server.uploads).toBe(5);
-  const second = await store.begin({ type: 'vm', vmid: 100, time: 1_600_000_000 });
-  expect(second.name).toBe('vm/100/2023-11-14T22:13:21Z');
-  expect(await second.previous('drive-scsi0.img.fidx')).toMatchObject({ uuid: first.uuid });
-  expect(await second.previous('root.tar.didx')).toBeDefined();
-  await fill(second, [Buffer.alloc(chunkSize, 'b'), ...disk('a').slice(1)]);
-  expect(server.uploads).toBe(6);
-  expect(await store.list(100)).toMatchObject([{ name: first.name }, { name: second.name }]);
-  const backup = await store.open(second.name);
-  expect((await backup.blob('qemu-server.conf'))?.toString()).toBe('name: demo\n');
-  expect(await backup.blob('fw.conf')).toBeUndefined();
-  const index = FixedIndex.decode(await backup.index('drive-scsi0.img.fidx'));
-  expect((await backup.chunk(index.digest(0).toString('hex'))).equals(Buffer.alloc(chunkSize, 'b'))).toBe(
-    true,
-  );
-  expect(index.zeroDigests(backup).has(index.digest(1).toString('hex'))).toBe(true);
-  // A guest that runs directly from its backup must survive a server restart.
-  server.dropConnections();
-  await expect
-    .poll(() => backup.chunk(index.digest(2).toString('hex')).then(String, () => ''), { timeout: 5000 })
-    .toBe('the end a');
-  backup.close();
-});
+test.each([undefined, DataKey.create()])(
+  'reads back an uploaded backup and does not upload unchanged chunks again',
+  async (key) => {
+    const store = datastore(key ? { key } : {});
+    const first = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
+    expect(await first.previous('drive-scsi0.img.fidx')).toBeUndefined();
+    await fill(first, disk('a'));
+    expect(server.uploads).toBe(5);
+    const second = await store.begin({ type: 'vm', vmid: 100, time: 1_600_000_000 });
+    expect(second.name).toBe('vm/100/2023-11-14T22:13:21Z');
+    expect(await second.previous('drive-scsi0.img.fidx')).toMatchObject({ uuid: first.uuid });
+    expect(await second.previous('root.tar.didx')).toBeDefined();
+    await fill(second, [Buffer.alloc(chunkSize, 'b'), ...disk('a').slice(1)]);
+    expect(server.uploads).toBe(6);
+    expect(await store.list(100)).toMatchObject([{ name: first.name }, { name: second.name }]);
+    const backup = await store.open(second.name);
+    expect((await backup.blob('qemu-server.conf'))?.toString()).toBe('name: demo\n');
+    expect(await backup.blob('fw.conf')).toBeUndefined();
+    const index = FixedIndex.decode(await backup.index('drive-scsi0.img.fidx'));
+    expect((await backup.chunk(index.digest(0).toString('hex'))).equals(Buffer.alloc(chunkSize, 'b'))).toBe(
+      true,
+    );
+    expect(index.zeroDigests(backup).has(index.digest(1).toString('hex'))).toBe(true);
+    // A guest that runs directly from its backup must survive a server restart.
+    server.dropConnections();
+    await expect
+      .poll(() => backup.chunk(index.digest(2).toString('hex')).then(String, () => ''), { timeout: 5000 })
+      .toBe('the end a');
+    backup.close();
+  },
+);
 
-test('an unfinished backup is gone with its connection, and the next one can begin', async () => {
+test('discards an unfinished backup on disconnect and allows a new backup to start', async () => {
   const store = datastore();
   const lost = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
   await expect(store.begin({ type: 'vm', vmid: 100, time: 1_700_000_001 })).rejects.toThrow(/another backup/);
@@ -125,7 +128,7 @@ test('an unfinished backup is gone with its connection, and the next one can beg
   expect(await store.list()).toEqual([]);
 });
 
-test('a copy in another datastore holds the same, encrypted there with another key', async () => {
+test('copies a backup to an encrypted datastore and back with identical content', async () => {
   const folder = await mkdtemp('/tmp/ryokan-copy-');
   try {
     const store = datastore();
@@ -151,7 +154,7 @@ test('a copy in another datastore holds the same, encrypted there with another k
   }
 });
 
-test('a password is as good as a token; another certificate or a wrong secret ends it', async () => {
+test('accepts a password login and rejects a wrong password or an untrusted certificate', async () => {
   const { user: username, password } = server;
   const byPassword = datastore({ login: { username, password } });
   for (let count = 0; count < 2; count++) {

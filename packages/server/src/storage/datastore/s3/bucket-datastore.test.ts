@@ -85,7 +85,7 @@ async function backUp(store: BucketDatastore, contents: readonly string[], time 
 
 const chunks = () => [...objects.keys()].filter((key) => key.includes('/.chunks/')).length;
 
-test('a collection removes only what no backup names, and nothing while one runs', async () => {
+test('garbage collection removes only unreferenced chunks, and none while a backup is running', async () => {
   const store = datastore(2);
   failures = [503];
   const first = await backUp(store, ['one', 'two']);
@@ -101,7 +101,7 @@ test('a collection removes only what no backup names, and nothing while one runs
   expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 86_400);
 });
 
-test('what a backup that has died leaves goes with the next one', async () => {
+test('the next backup cleans up an interrupted one', async () => {
   const store = datastore();
   const lost = await backUp(store, ['lost']);
   await (await backUp(store, ['kept'])).finish();

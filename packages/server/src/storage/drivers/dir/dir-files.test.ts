@@ -47,7 +47,7 @@ beforeEach(async () => {
 afterEach(() => rm(path, { recursive: true }));
 
 describe('files of a dir storage', () => {
-  it('belong to the user of guests, images closed to all others', async () => {
+  it('assigns images to the guest user and denies access to other users', async () => {
     const image = await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
     const facts = await stat(driver.path(image));
     expect([facts.uid, facts.gid, facts.mode & 0o777]).toEqual([4711, 4712, 0o600]);
@@ -60,7 +60,7 @@ describe('files of a dir storage', () => {
     expect(await mode('dump')).toBe(0o711);
   });
 
-  it('are announced before they arrive, so that a killed task leaves none half way', async () => {
+  it('registers the undo step before staging a file, so a killed task leaves no partial file', async () => {
     const source = join(path, 'received');
     await writeFile(source, 'content');
     const undos: [string, boolean][] = [];
@@ -72,7 +72,7 @@ describe('files of a dir storage', () => {
     expect(undos).toEqual([[expect.stringMatching(/template\/iso\/\.staging-/), false]]);
   });
 
-  it('of another installation, which belong to root, are given to the guests with what they rest on', async () => {
+  it('transfers root-owned images and their backing files to the guest user, except hard links', async () => {
     const [base, clone, other] = [
       '101/base-101-disk-0.qcow2',
       '102/vm-102-disk-0.qcow2',
@@ -90,7 +90,7 @@ describe('files of a dir storage', () => {
     expect(await Promise.all(owners)).toEqual([4711, 4711, 0]);
   });
 
-  it('can be reached by guests whatever the umask of the daemon', async () => {
+  it('creates directories that guests can traverse regardless of the umask', async () => {
     const fresh = join(path, 'fresh');
     const before = process.umask(0o077);
     try {
@@ -106,7 +106,7 @@ describe('files of a dir storage', () => {
     }
   });
 
-  it('may stand in other folders', async () => {
+  it('uses the directories configured in content-dirs', async () => {
     const moved = make({ 'content-dirs': 'iso=isos/all,images=disks' });
     await moved.activate();
     expect(moved.path('iso/x.iso')).toBe(join(path, 'isos/all/x.iso'));
@@ -114,7 +114,7 @@ describe('files of a dir storage', () => {
     expect(moved.path(image)).toBe(join(path, 'disks/100/vm-100-disk-0.raw'));
   });
 
-  it('are preallocated when the storage says so', async () => {
+  it('preallocates images if the storage is configured to', async () => {
     const full = make({ preallocation: 'falloc' });
     const image = await full.allocate({ vmid: 100, format: 'raw', size: 4 * MiB });
     expect((await full.info(image)).used).toBe(4 * MiB);
@@ -123,7 +123,7 @@ describe('files of a dir storage', () => {
     expect((await meta.info(qcow2)).size).toBe(4 * MiB);
   });
 
-  it('that were left unfinished a day ago go', async () => {
+  it('removes staging files that are more than a day old', async () => {
     await driver.allocate({ vmid: 100, format: 'raw', size: MiB });
     const folder = join(path, 'images/100');
     await writeFile(join(folder, '.staging-old.raw'), 'x');
@@ -135,7 +135,7 @@ describe('files of a dir storage', () => {
     expect((await readdir(folder)).filter((name) => name.startsWith('.'))).toEqual(['.staging-new.raw']);
   });
 
-  it('that are no volumes are not listed', async () => {
+  it('does not list entries that are not volumes', async () => {
     await mkdir(join(path, 'images/100/sub.raw'), { recursive: true });
     await mkdir(join(path, 'images/not-a-vmid'));
     await mkdir(join(path, 'template/iso/folder.iso'));
@@ -148,14 +148,14 @@ describe('files of a dir storage', () => {
     await expect(driver.info('iso/folder.iso')).rejects.toMatchObject({ code: 'forbidden' });
   });
 
-  it('disappear between list and look without harm', async () => {
+  it('ignores dangling and circular symlinks', async () => {
     await symlink('gone.iso', join(path, 'template/iso/dangling.iso'));
     await symlink('loop.iso', join(path, 'template/iso/loop.iso'));
     expect(await driver.list()).toEqual([]);
     await expect(driver.info('iso/dangling.iso')).rejects.toMatchObject({ code: 'not-found' });
   });
 
-  it('cannot be made where the folder may not be made', async () => {
+  it('fails to activate if the base path is missing and create-base-path is off', async () => {
     const strict = createDirDriver({
       storage: 'x1',
       type: 'dir',
@@ -165,7 +165,7 @@ describe('files of a dir storage', () => {
     expect(await readdir(path)).not.toContain('missing');
   });
 
-  it('that a guest has open say so', async () => {
+  it('reports that an image is in use while a guest has it open', async () => {
     const image = await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
     // While it runs, qemu-io holds the same locks as a running guest.
     const controller = new AbortController();
@@ -190,7 +190,7 @@ describe('files of a dir storage', () => {
     }
   });
 
-  it('are listed by the thousand without a program each', async () => {
+  it('lists a thousand images without running qemu-img for each', async () => {
     const first = await driver.allocate({ vmid: 100, format: 'qcow2', size: 8 * MiB });
     const head = (await readFile(driver.path(first))).subarray(0, 512);
     for (let vmid = 101; vmid < 111; vmid++) {
@@ -207,7 +207,7 @@ describe('files of a dir storage', () => {
     expect(took).toBeLessThan(8000);
   });
 
-  it('that go while they are listed are left out', async () => {
+  it('tolerates images that are removed during a listing', async () => {
     const folder = join(path, 'images/100');
     await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
     const head = (await readFile(join(folder, 'vm-100-disk-0.qcow2'))).subarray(0, 512);
@@ -221,7 +221,7 @@ describe('files of a dir storage', () => {
     }
   });
 
-  it('that changed are read again', async () => {
+  it('rereads the header of an image that has changed', async () => {
     const image = await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
     expect((await driver.list())[0]?.size).toBe(MiB);
     await run('qemu-img', ['resize', '-q', '-f', 'qcow2', driver.path(image), '3M']);
@@ -267,7 +267,7 @@ describe('image headers', () => {
       ]),
     ],
     ['a backing name of no length', header([{ at: 8, value: 112n, bytes: 8 }])],
-  ])('survive %s', async (_what, data) => {
+  ])('treats the header as unreadable for %s', async (_what, data) => {
     await writeFile(file(), data);
     expect(await readImageHeader(file(), 'qcow2')).toBeUndefined();
     await mkdir(join(path, 'images/100'));
@@ -275,7 +275,7 @@ describe('image headers', () => {
     expect((await driver.list())[0]).toMatchObject({ name: '100/vm-100-disk-0.qcow2', size: 0 });
   });
 
-  it('with a backing file outside the images name no parent', async () => {
+  it('reports no parent if the backing file is outside the image directories', async () => {
     await mkdir(join(path, 'images/100'));
     const image = join(path, 'images/100/vm-100-disk-0.qcow2');
     for (const backing of [
@@ -296,13 +296,13 @@ describe('image headers', () => {
     }
   });
 
-  it('of vmdk give the size', async () => {
+  it('reads the virtual size from a vmdk header', async () => {
     await run('qemu-img', ['create', '-q', '-f', 'vmdk', file(), '7M']);
     expect(await readImageHeader(file(), 'vmdk')).toEqual({ virtualSize: 7 * MiB });
   });
 });
 
-describe('images from elsewhere', () => {
+describe('imported images', () => {
   const image = (ending = 'qcow2') => join(path, `image.${ending}`);
   const create = (...args: string[]) => run('qemu-img', ['create', '-q', ...args]);
   const problem = (ending: string) =>
@@ -311,7 +311,7 @@ describe('images from elsewhere', () => {
       (error: Error) => error.message,
     );
 
-  it('pass when they hold all of themselves', async () => {
+  it('accepts self-contained images', async () => {
     await create('-f', 'qcow2', image(), '4M');
     expect(await problem('qcow2')).toBe('fine');
     await create('-f', 'qcow2', '-o', 'compat=0.10', image(), '4M');
@@ -324,7 +324,7 @@ describe('images from elsewhere', () => {
     expect(await problem('raw')).toBe('fine');
   });
 
-  it('are refused when they lead to other files', async () => {
+  it('rejects images that reference other files', async () => {
     const other = join(path, 'other');
     await create('-f', 'raw', other, '4M');
     await create('-f', 'qcow2', '-b', other, '-F', 'raw', image());
@@ -342,7 +342,7 @@ describe('images from elsewhere', () => {
     expect(await problem('vmdk')).toMatch(/size is 0/);
   });
 
-  it('are refused when they are cut off or something else', async () => {
+  it('rejects truncated images and invalid headers', async () => {
     await create('-f', 'qcow2', image(), '4M');
     await truncate(image(), 80);
     expect(await problem('qcow2')).toMatch(/cut off/);
@@ -354,7 +354,7 @@ describe('images from elsewhere', () => {
   });
 });
 
-it('knows mount points', async () => {
+it('detects mount points', async () => {
   expect(await isMountPoint('/proc')).toBe(true);
   expect(await isMountPoint(path)).toBe(false);
   expect(await isMountPoint(join(path, 'missing'))).toBe(false);

@@ -11,7 +11,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-test('files are told of as a look at each would, whatever their names and times', async () => {
+test('returns the same stats as lstat, even for unusual names and timestamps', async () => {
   const names = ['a', 'two words', 'line\nend', '日本語.raw', "it's 5 % \\0 $(x)", '-delete'];
   for (const [index, name] of names.entries()) {
     await writeFile(join(folder, name), 'x'.repeat(index * 5000));
@@ -32,7 +32,7 @@ test('files are told of as a look at each would, whatever their names and times'
   expect(await findFiles(join(folder, 'missing'), 1)).toEqual([]);
 });
 
-test('a link to an image in the same storage is listed, one that leads out is not', async () => {
+test('lists a symlink to an image in the same storage but not one that points outside', async () => {
   const driver = createDirDriver({ storage: 'local', type: 'dir', properties: { path: folder } });
   await driver.activate();
   const name = await driver.allocate({ vmid: 100, format: 'raw', size: 1024 * 1024 });

@@ -4,7 +4,7 @@ import { roomFor } from './lvm.ts';
 const mib = 1024 ** 2;
 
 it.each([528 * 1024, mib, 3 * mib, 4 * 1024 * mib])(
-  'a qcow2 image of %d bytes gets a volume that LVM can make',
+  'sizes the volume for a qcow2 image of %d bytes in whole MiB, with space for metadata',
   (size) => {
     expect(roomFor(size) % mib).toBe(0);
     // The L2 tables need 16 bytes per 64 KiB cluster.

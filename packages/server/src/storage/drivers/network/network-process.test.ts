@@ -49,14 +49,14 @@ async function workers(): Promise<number[]> {
   return ids.filter((_, index) => lines[index]?.includes('network-storage.mjs'));
 }
 
-it.skipIf(!isMounted)('works on the files in a process of its own', async () => {
+it.skipIf(!isMounted)('runs file operations in a separate process', async () => {
   files = new FolderProcess(config(point));
   expect(await files.call('status', [])).toMatchObject({ active: true });
   await expect(files.call('info', ['100/vm-100-disk-7.qcow2'])).rejects.toMatchObject({ code: 'not-found' });
   expect(await workers()).toHaveLength(1);
 });
 
-it.skipIf(!isMounted)('takes in a file of a task, which hears of it', async () => {
+it.skipIf(!isMounted)('adopts a file and forwards progress and undo steps to the task', async () => {
   const own = `ryokan-test-${process.pid}`;
   const host = {
     runFolder: folder,
@@ -86,7 +86,7 @@ it.skipIf(!isMounted)('takes in a file of a task, which hears of it', async () =
   }
 });
 
-it('touches nothing while nothing is mounted', async () => {
+it('rejects operations while nothing is mounted', async () => {
   files = new FolderProcess(config(folder));
   const allocate = files.call('allocate', [{ vmid: 100, format: 'raw', size: 4096 }]);
   await expect(allocate).rejects.toMatchObject({
@@ -96,7 +96,7 @@ it('touches nothing while nothing is mounted', async () => {
 });
 
 it.skipIf(!isMounted)(
-  'does not wait for a server that is gone',
+  'times out on an unresponsive server and then fails fast',
   async () => {
     files = new FolderProcess(config(point));
     await files.call('status', []);

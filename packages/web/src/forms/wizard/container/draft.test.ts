@@ -24,7 +24,7 @@ const ready: ContainerDraft = {
 };
 
 describe('createParams', () => {
-  it('makes a whole container of the defaults', () => {
+  it('produces complete, valid parameters from the defaults', () => {
     expect(createParams(ready)).toEqual({
       node: 'pve1',
       vmid: '200',
@@ -42,7 +42,7 @@ describe('createParams', () => {
     });
     expect(problemsOf(ready)).toEqual({});
   });
-  it('writes network devices, volumes and directories with all they have', () => {
+  it('serializes all options of network devices, volumes and bind mounts', () => {
     const full: ContainerDraft = {
       ...ready,
       unprivileged: false,
@@ -89,25 +89,25 @@ describe('createParams', () => {
     expect(createParams(full)).not.toHaveProperty('features');
     expect(problemsOf(full)).toEqual({});
   });
-  it('asks for quotas in privileged containers only', () => {
+  it('sets quota only for privileged containers', () => {
     const rootfs = { ...ready.rootfs, quota: true };
     expect(createParams({ ...ready, rootfs }).rootfs).toBe('local:8');
     expect(createParams({ ...ready, rootfs, unprivileged: false }).rootfs).toBe('local:8,quota=1');
   });
-  it('takes the keys of a file without its comments', () => {
+  it('strips comments and blank lines from the SSH keys', () => {
     expect(createParams({ ...ready, sshKeys: `# mine\n\n ${key} \n` })['ssh-public-keys']).toBe(key);
   });
 });
 
-it('leaves the password out of the command', () => {
+it('omits the password from the equivalent command', () => {
   const command = commandOf({ ...ready, password: 'secret-word', passwordAgain: 'secret-word' });
   expect(command).toMatch(/^pct create 200 local:vztmpl\/debian\.tar\.zst --hostname web-1 /);
   expect(command).not.toContain('secret-word');
 });
 
-describe('problems', () => {
+describe('draft validation', () => {
   const keysOf = (part: Partial<ContainerDraft>) => Object.keys(problemsOf({ ...ready, ...part })).sort();
-  it('stand at the field', () => {
+  it('reports each error under the key of its field', () => {
     expect(keysOf({ vmid: '99', hostname: 'a b', template: '', memory: '8' })).toEqual([
       'hostname',
       'memory',
@@ -127,7 +127,7 @@ describe('problems', () => {
       ...['net1.bridge', 'net1.name', 'net1.rate'],
     ]);
   });
-  it('know volumes that cannot be', () => {
+  it('rejects invalid volume sizes, storages and mount paths', () => {
     expect(
       keysOf({
         rootfs: { ...ready.rootfs, size: '0' },
@@ -143,25 +143,25 @@ describe('problems', () => {
       'rootfs.size',
     ]);
   });
-  it('know passwords that differ or are short, and lines that are no keys', () => {
+  it('rejects mismatched or short passwords and invalid SSH keys', () => {
     expect(keysOf({ password: 'long-enough', passwordAgain: 'long-enougg' })).toEqual(['passwordAgain']);
     expect(keysOf({ password: 'abc', passwordAgain: 'abc' })).toEqual(['password']);
     expect(keysOf({ sshKeys: `${key}\n-----BEGIN OPENSSH PRIVATE KEY-----` })).toEqual(['ssh-public-keys']);
     expect(keysOf({ sshKeys: `from="192.0.2.0/24" ${key}` })).toEqual([]);
   });
-  it('know a system that nobody can log in to, and more cores than the node has', () => {
+  it('requires a login except for OCI images and rejects more cores than the node has', () => {
     expect(keysOf({ sshKeys: '' })).toEqual(['password']);
     expect(keysOf({ sshKeys: '', template: 'local:vztmpl/nginx_1.29.tar' })).toEqual([]);
     expect(problemsOf({ ...ready, cores: '8' }, { cpus: 4 })).toHaveProperty('cores');
   });
-  it('know their step', () => {
+  it('maps each field to its wizard step', () => {
     expect(
       ['ostemplate', 'mp3.path', 'cpuunits', 'swap', 'net0.ip', 'nameserver', 'passwordAgain'].map(stepOf),
     ).toEqual(['template', 'disks', 'cpu', 'memory', 'network', 'dns', 'template']);
   });
 });
 
-it('names further network devices on', () => {
+it('gives a new network device the next ethN name', () => {
   expect(nextNetDevice([{ ...emptyNetDevice, name: 'eth1', bridge: 'vmbr3' }])).toMatchObject({
     name: 'eth2',
     bridge: 'vmbr3',

@@ -24,7 +24,7 @@ const ready: Draft = {
 };
 
 describe('createParams', () => {
-  it('makes a whole VM of the defaults', () => {
+  it('produces a complete VM config from the defaults', () => {
     expect(createParams(ready)).toEqual({
       node: 'pve1',
       vmid: '100',
@@ -43,13 +43,13 @@ describe('createParams', () => {
       start: '1',
     });
   });
-  it('passes the schema of the API', () => {
+  it('produces parameters that pass API schema validation', () => {
     expect(problemsOf(ready)).toEqual({});
     expect(problemsOf({ ...ready, bios: 'ovmf', efiStorage: 'local', vga: 'serial0', tags: 'a;b' })).toEqual(
       {},
     );
   });
-  it('adds the EFI disk with OVMF, and serial0 when the display is on it', () => {
+  it('adds an EFI disk for OVMF and serial0 for a serial display', () => {
     const params = createParams({
       ...ready,
       bios: 'ovmf',
@@ -60,7 +60,7 @@ describe('createParams', () => {
     expect(params.efidisk0).toBe('local:1,efitype=4m,pre-enrolled-keys=1');
     expect([params.vga, params.serial0]).toEqual(['serial0', 'socket']);
   });
-  it('leaves the bridge out for user networking, and takes MAC and VLAN', () => {
+  it('omits the bridge for user-mode networking and includes the MAC and VLAN tag', () => {
     expect(createParams({ ...ready, nics: [defaultNic] }).net0).toBe('virtio');
     const nic = {
       ...defaultNic,
@@ -71,18 +71,18 @@ describe('createParams', () => {
     };
     expect(createParams({ ...ready, nics: [nic] }).net0).toBe('e1000e=BC:24:11:00:00:01,bridge=vmbr0,tag=20');
   });
-  it('does without disk, network and medium', () => {
+  it('allows a VM without disks, network devices or installation media', () => {
     const params = createParams({ ...ready, disks: [], nics: [], media: 'none' });
     expect(Object.keys(params).some((key) => /^(scsi\d|net|ide|boot)/.test(key))).toBe(false);
   });
-  it('writes ballooning as the API has it', () => {
+  it('sets balloon to 0 when disabled and to the minimum memory otherwise', () => {
     expect(createParams({ ...ready, ballooning: false }).balloon).toBe('0');
     expect(createParams({ ...ready, balloon: '1024' }).balloon).toBe('1024');
   });
 });
 
-describe('disk keys', () => {
-  it('count up by bus and spare the place of the CD-ROM', () => {
+describe('diskKeys', () => {
+  it('numbers disks per bus and skips ide2 when there is a CD-ROM', () => {
     const disk = (bus: 'scsi' | 'ide') => ({ ...defaultDisk, bus });
     const disks = [disk('scsi'), disk('ide'), disk('ide'), disk('ide'), disk('scsi')];
     expect(diskKeys(disks, true)).toEqual(['scsi0', 'ide0', 'ide1', 'ide3', 'scsi1']);
@@ -90,14 +90,14 @@ describe('disk keys', () => {
   });
 });
 
-describe('problems', () => {
-  it('come from the schema and name the parameter', () => {
+describe('draft validation', () => {
+  it('reports schema errors by parameter name', () => {
     const bad = { ...ready, vmid: '99', name: 'a b', memory: '8', nics: [{ ...defaultNic, mac: 'xyz' }] };
     const problems = problemsOf(bad);
     expect(Object.keys(problems).sort()).toEqual(['memory', 'name', 'net0', 'vmid']);
     expect(String(problems.vmid)).toContain('minimum value of 100');
   });
-  it('name choices that are missing', () => {
+  it('reports a missing ISO or storage and a non-numeric disk size', () => {
     expect(Object.keys(problemsOf({ ...emptyDraft, node: 'n', vmid: '100' })).sort()).toEqual([
       'ide2',
       'scsi0',
@@ -107,7 +107,7 @@ describe('problems', () => {
     ).toContain('number');
     expect(problemsOf({ ...ready, bios: 'ovmf' })).toHaveProperty('efidisk0');
   });
-  it('know their step', () => {
+  it('maps each parameter to its wizard step', () => {
     expect([stepOf('ide2'), stepOf('ide0'), stepOf('net3'), stepOf('efidisk0'), stepOf('what')]).toEqual([
       'os',
       'disks',
@@ -119,7 +119,7 @@ describe('problems', () => {
 });
 
 describe('withOsType', () => {
-  it('chooses devices that Windows can install on, and goes back', () => {
+  it('switches to Windows-compatible devices and reverts them for Linux', () => {
     const windows = withOsType(ready, 'win11');
     expect([windows.disks[0]?.bus, windows.nics[0]?.model, windows.bios, windows.memory]).toEqual([
       'sata',
@@ -130,7 +130,7 @@ describe('withOsType', () => {
     const linux = withOsType(windows, 'l26');
     expect([linux.disks[0]?.bus, linux.nics[0]?.model, linux.bios]).toEqual(['scsi', 'virtio', 'seabios']);
   });
-  it('keeps what was chosen by hand', () => {
+  it('preserves values that the user changed', () => {
     const chosen: Draft = { ...ready, disks: [{ ...defaultDisk, bus: 'virtio' }], memory: '512' };
     const windows = withOsType(chosen, 'win11');
     expect([windows.disks[0]?.bus, windows.memory]).toEqual(['virtio', '512']);
@@ -139,25 +139,25 @@ describe('withOsType', () => {
 
 describe('withIso', () => {
   const guess = (iso: string) => withIso(emptyDraft, iso).ostype;
-  it('knows Windows by the name of its image', () => {
+  it('detects the Windows version from the ISO file name', () => {
     expect(guess('local:iso/Win11_25H2_Japanese_x64.iso')).toBe('win11');
     expect(guess('local:iso/ja-jp_windows_server_2019_x64.iso')).toBe('win10');
     expect(guess('local:iso/Windows10.iso')).toBe('win10');
     expect(guess('local:iso/SERVER_2012_R2.iso')).toBe('win8');
   });
-  it('takes everything else, also the drivers for Windows, for Linux', () => {
+  it('defaults to Linux for other images, including the virtio-win driver ISO', () => {
     expect(guess('local:iso/debian-13.1.0-amd64-netinst.iso')).toBe('l26');
     expect(guess('local:iso/virtio-win-0.1.285.iso')).toBe('l26');
     expect(guess('local:iso/darwin-2022.iso')).toBe('l26');
   });
-  it('leaves a choice alone', () => {
+  it('preserves an OS type that the user selected', () => {
     const chosen = { ...emptyDraft, ostype: 'other' as const, ostypeChosen: true };
     expect(withIso(chosen, 'local:iso/Win11.iso').ostype).toBe('other');
   });
 });
 
 describe('commandOf', () => {
-  it('quotes what a shell would read otherwise', () => {
+  it('quotes values that contain shell metacharacters', () => {
     const command = commandOf({ ...ready, tags: "a;b'c" });
     expect(command.startsWith('qm create 100 --name web-1 ')).toBe(true);
     expect(command).toContain(`--tags 'a;b'\\''c'`);
@@ -166,10 +166,10 @@ describe('commandOf', () => {
   });
 });
 
-describe('what a node can never start', () => {
+describe('size limits', () => {
   const node = { cpus: 2, memory: 4 * 1024 ** 3 };
   const draft = { ...emptyDraft, node: 'pve1', vmid: '100', iso: 'local:iso/a.iso' };
-  it('is told all at once, before the VM is made', () => {
+  it('reports all CPU, memory and balloon limit violations together', () => {
     const wrong = problemsOf({ ...draft, cores: '500', memory: '8192', balloon: '9000' }, node);
     expect(Object.keys(wrong)).toEqual(expect.arrayContaining(['cores', 'memory', 'balloon']));
     const right = problemsOf({ ...draft, cores: '2', memory: '4096', balloon: '1024' }, node);
@@ -177,7 +177,7 @@ describe('what a node can never start', () => {
     expect(right).not.toHaveProperty('memory');
     expect(right).not.toHaveProperty('balloon');
   });
-  it('says of a negative size that it is too small', () => {
+  it('reports a negative disk size as below the minimum', () => {
     const disks = [{ ...defaultDisk, storage: 'local', size: '-3' }];
     expect(String(problemsOf({ ...draft, disks }).scsi0)).toContain('minimum');
   });

@@ -4,7 +4,7 @@ import { isWhole, selectionOf, selectionParams } from './guest-selection.ts';
 
 const job = (selection: object) => ({ id: 'x', type: 'vzdump', enabled: 1, ...selection }) as BackupJob;
 
-it('reads and writes each way to select guests', () => {
+it('converts each selection mode from a job to API parameters', () => {
   for (const [selection, params, gone] of [
     [{ all: 1 }, { all: true }, ['exclude']],
     [{ vmid: '100,101' }, { vmid: '100,101' }, ['exclude']],
@@ -16,7 +16,7 @@ it('reads and writes each way to select guests', () => {
   }
 });
 
-it('wants numbers where guests are named', () => {
+it('requires numeric VMIDs when guests are listed explicitly', () => {
   const some = { way: 'some', pool: '', tags: '' } as const;
   expect(['100 101;102', '', 'abc'].map((ids) => isWhole({ ...some, ids }))).toEqual([true, false, false]);
 });

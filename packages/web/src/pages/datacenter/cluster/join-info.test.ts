@@ -5,10 +5,10 @@ import { decodeJoinInfo, encodeJoinInfo, joinHost } from './join-info.ts';
 const info = { address: '192.0.2.1', port: 8006, fingerprint: 'AB:CD', token: 'secret' };
 
 describe('join information', () => {
-  it('is base64 of JSON', () => {
+  it('is encoded as base64 JSON', () => {
     expect(JSON.parse(Buffer.from(encodeJoinInfo(info), 'base64').toString())).toEqual(info);
   });
-  it('is read back, also when it was wrapped', () => {
+  it('is decoded even with line breaks and surrounding whitespace', () => {
     const text = encodeJoinInfo(info);
     expect(decodeJoinInfo(` ${text.slice(0, 20)}\n${text.slice(20)}\n`)).toEqual(info);
   });
@@ -21,18 +21,18 @@ describe('join information', () => {
     btoa(JSON.stringify({ ...info, token: undefined })),
     btoa(JSON.stringify({ ...info, port: '8006' })),
     encodeJoinInfo(info).slice(0, -8),
-  ])('is nothing else: %j', (text) => {
+  ])('rejects the invalid input %j', (text) => {
     expect(decodeJoinInfo(text)).toBeUndefined();
   });
 });
 
-describe('the host of a node', () => {
+describe('node host and port', () => {
   it.each([
     ['pve1.example', 'pve1.example', 8006],
     ['192.0.2.1:8007', '192.0.2.1', 8007],
     ['2001:db8::1', '2001:db8::1', 8006],
     ['[2001:db8::1]:8007', '2001:db8::1', 8007],
-  ])('%s', (host, address, port) => {
+  ])('parses and formats %s', (host, address, port) => {
     expect(splitHostPort(host)).toEqual({ address, port });
     expect(joinHost({ address, port })).toBe(host);
   });

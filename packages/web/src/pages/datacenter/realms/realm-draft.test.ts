@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { createParams, draftOf, fieldGroups, isComplete, newDraft, updateParams } from './realm-draft.ts';
 
-describe('the draft of a realm', () => {
-  it('begins with a protected connection', () => {
+describe('realm draft', () => {
+  it('defaults to LDAPS with certificate verification', () => {
     expect(newDraft('ldap').values).toMatchObject({ mode: 'ldaps', verify: true });
   });
 
-  it('is complete with name and required fields', () => {
+  it('is complete only with a valid name and all required fields', () => {
     const draft = { ...newDraft('ldap'), realm: 'corp' };
     expect(isComplete(draft)).toBe(false);
     const values = { ...draft.values, server1: 'a', base_dn: 'dc=a' };
@@ -14,7 +14,7 @@ describe('the draft of a realm', () => {
     expect(isComplete({ ...draft, values, realm: '1 x' })).toBe(false);
   });
 
-  it('becomes parameters without what is empty, numbers as numbers', () => {
+  it('omits empty fields and converts numbers in the create parameters', () => {
     const values = { server1: ' a ', port: '636', bind_dn: '', verify: false, password: ' x ' };
     expect(createParams({ realm: 'corp', type: 'ldap', values })).toEqual({
       realm: 'corp',
@@ -26,7 +26,7 @@ describe('the draft of a realm', () => {
     });
   });
 
-  it('sends what has changed and removes what was emptied', () => {
+  it('sends changed fields and deletes cleared fields on update', () => {
     const shown = {
       type: 'ldap',
       digest: 'd',
@@ -53,7 +53,7 @@ describe('the draft of a realm', () => {
     expect(updateParams(before, before, 'd')).toEqual({ realm: 'corp', digest: 'd' });
   });
 
-  it('has only fields of its type', () => {
+  it('offers only the fields that the realm type supports', () => {
     expect(fieldGroups('ldap').flatMap((group) => group.fields)).not.toContain('domain');
     expect(fieldGroups('pam').flatMap((group) => group.fields)).toEqual([
       'comment',

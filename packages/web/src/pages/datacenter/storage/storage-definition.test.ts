@@ -3,7 +3,7 @@ import { changesOf, draftOf, formOptions, newDraft, placeOf } from './storage-de
 
 const nfs = { storage: 'nas', type: 'nfs', content: 'images,iso', server: 'nas.example', disable: 1 };
 
-it('has the properties of a type, and only those that can change for one that is there', () => {
+it('lists the options of a storage type and omits fixed options when editing', () => {
   expect(formOptions('nfs', true).slice(0, 3)).toEqual(['server', 'export', 'options']);
   expect(formOptions('nfs', false)).not.toContain('export');
   expect(formOptions('unknown', true)).toEqual([]);
@@ -12,7 +12,7 @@ it('has the properties of a type, and only those that can change for one that is
   expect(newDraft('btrfs').content).toEqual(['images', 'rootdir']);
 });
 
-it('says in one line where the data is', () => {
+it('formats the location of each storage type as a single line', () => {
   const places = [
     { type: 'nfs', server: 'nas', export: '/srv', path: '/mnt/pve/nas' },
     { type: 'iscsi', portal: '192.0.2.1', target: 'iqn.2026-01.example:disks' },
@@ -27,7 +27,7 @@ it('says in one line where the data is', () => {
   ]);
 });
 
-it('sends what has changed, and deletes what is gone', () => {
+it('sends changed values and deletes cleared options', () => {
   const before = draftOf(nfs);
   expect(changesOf('nfs', before, before)).toEqual({});
   const after = {
@@ -43,7 +43,7 @@ it('sends what has changed, and deletes what is gone', () => {
   });
 });
 
-it('takes a path that has to be mounted for the switch', () => {
+it('treats a path in is_mountpoint as an enabled checkbox', () => {
   const before = draftOf({
     storage: 'usb',
     type: 'dir',

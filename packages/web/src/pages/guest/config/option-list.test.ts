@@ -15,7 +15,7 @@ import {
 const fields = qemuConfigFields as Record<string, TSchema>;
 
 describe('option list', () => {
-  it('knows only options of the API, with the defaults of its schema', () => {
+  it("lists only options that the API defines, with the schema's defaults for flags", () => {
     for (const row of optionRows) {
       const schema = fields[row.key];
       expect(schema, row.key).toBeDefined();
@@ -32,7 +32,7 @@ describe('option list', () => {
 });
 
 describe('startup order', () => {
-  it('is read in both forms and written without what is empty', () => {
+  it('parses the short and long forms, and omits empty fields when serializing', () => {
     expect(readStartup('3')).toEqual({ order: '3', up: '', down: '' });
     expect(readStartup('order=2,up=30')).toEqual({ order: '2', up: '30', down: '' });
     expect(readStartup(undefined)).toEqual({ order: '', up: '', down: '' });
@@ -41,15 +41,15 @@ describe('startup order', () => {
 });
 
 describe('hotplug', () => {
-  it('knows the short forms', () => {
+  it('parses the default, "0" and an explicit feature list', () => {
     expect(readHotplug(undefined)).toEqual(['network', 'disk', 'usb']);
     expect(readHotplug('0')).toEqual([]);
     expect(readHotplug('cpu,memory')).toEqual(['cpu', 'memory']);
   });
 });
 
-describe('environment', () => {
-  it('is a variable a line', () => {
+describe('environment variables', () => {
+  it('converts to and from one variable per line, and finds invalid lines', () => {
     expect(variableLines('A=1\0B=x y')).toBe('A=1\nB=x y');
     expect(variableLines(undefined)).toBe('');
     expect(variablesOf('A=1\n\nB=x y\n')).toBe('A=1\0B=x y');

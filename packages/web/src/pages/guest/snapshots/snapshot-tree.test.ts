@@ -12,12 +12,12 @@ const drawn = (list: readonly Snapshot[]) =>
   snapshotRows(list).map((row) => `${row.lane}${row.link[0]} ${row.snapshot.name}`);
 
 describe('snapshotRows', () => {
-  it('is one line for a chain, the present state at its end', () => {
+  it('puts a linear chain in one lane, with the current state last', () => {
     const list = [current('c'), snapshot('c', 'b', 3), snapshot('a', undefined, 1), snapshot('b', 'a', 2)];
     expect(drawn(list)).toEqual(['0n a', '0s b', '0s c', '0s current']);
     expect(snapshotRows(list).map((row) => row.hasChildren)).toEqual([true, true, true, false]);
   });
-  it('keeps the line of the present state straight, whatever is newer beside it', () => {
+  it('keeps the path to the current state in lane 0, even if another branch is newer', () => {
     expect(
       drawn([
         snapshot('a', undefined, 1),
@@ -28,7 +28,7 @@ describe('snapshotRows', () => {
       ]),
     ).toEqual(['0n a', '1b new', '1s newer', '0s old', '0s current']);
   });
-  it('shows snapshots of a missing parent and of a loop, each once', () => {
+  it('lists orphaned snapshots and snapshots in a parent cycle exactly once', () => {
     const list = [snapshot('orphan', 'gone', 1), snapshot('x', 'y', 2), snapshot('y', 'x', 3), current()];
     expect(
       snapshotRows(list)
@@ -38,8 +38,8 @@ describe('snapshotRows', () => {
   });
 });
 
-describe('names', () => {
-  it('are refused before the server does', () => {
+describe('snapshot names', () => {
+  it('rejects empty, malformed, duplicate and reserved names', () => {
     const list = [snapshot('before-update')];
     expect(nameProblem('', list)).toBe('missing');
     expect(nameProblem('1st', list)).toBe('form');
@@ -49,7 +49,7 @@ describe('names', () => {
     expect(nameProblem('current', list)).toBe('taken');
     expect(nameProblem('before-update-2', list)).toBeUndefined();
   });
-  it('are proposed by date and are good', () => {
+  it('proposes a valid name based on the date and time', () => {
     const name = proposedName(new Date(2026, 10, 2, 3, 4));
     expect(name).toBe('s-20261102-0304');
     expect(nameProblem(name, [])).toBeUndefined();

@@ -19,7 +19,7 @@ const entries = entriesOf([
 
 describe('deviceRows', () => {
   const rows = deviceRows(entries, machineLayout);
-  it('lists built-in devices always, others as they are, options never', () => {
+  it('lists all built-in and configured devices, but no options', () => {
     expect(rows.map((row) => row.id)).toEqual([
       'memory',
       'processor',
@@ -38,7 +38,7 @@ describe('deviceRows', () => {
       'unused0',
     ]);
   });
-  it('says what is now and what comes', () => {
+  it('reports the current and pending values of each device', () => {
     const row = (id: string) => rows.find((one) => one.id === id);
     expect([row('memory')?.now, row('memory')?.next, row('memory')?.pending]).toEqual([
       { memory: '2048' },
@@ -51,27 +51,27 @@ describe('deviceRows', () => {
   });
 });
 
-describe('texts of devices', () => {
-  it('put volume and size of a drive first', () => {
+describe('device descriptions', () => {
+  it('lists the volume and size of a drive first', () => {
     expect(driveText('scsi2', 'local:100/vm-100-disk-0.qcow2,discard=on,ssd=1,size=32G')).toEqual({
       main: 'local:100/vm-100-disk-0.qcow2',
       details: ['size=32G', 'discard=on', 'ssd=on'],
     });
   });
-  it('name network device, address and bridge', () => {
+  it('shows the model, MAC address and bridge of a network device', () => {
     expect(netText('virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=5')).toEqual({
       main: 'virtio BC:24:11:00:00:01',
       details: ['tag=5'],
       bridge: 'vmbr0',
     });
   });
-  it('keep what cannot be read as it is written', () => {
+  it('returns an unparsable value unchanged', () => {
     expect(driveText('scsi0', 'a,b,c,d').main).toBe('a,b,c,d');
   });
 });
 
-describe('volumes and keys', () => {
-  it('count disks, EFI and unused volumes, not CD-ROMs', () => {
+describe('volumes and config keys', () => {
+  it('lists disks, EFI disks and unused volumes, but not CD-ROMs', () => {
     const config = {
       scsi0: 'local:100/a.qcow2,size=1G',
       ide2: 'local:iso/x.iso,media=cdrom',
@@ -86,14 +86,14 @@ describe('volumes and keys', () => {
       'local:100/c.qcow2',
     ]);
   });
-  it('find the first free number of a family', () => {
+  it('finds the first unused key for a bus', () => {
     expect(freeKey('scsi', new Set(['scsi0', 'scsi2']))).toBe('scsi1');
     expect(freeKey('ide', new Set(['ide0', 'ide1', 'ide2', 'ide3']))).toBeUndefined();
   });
 });
 
 describe('boot order', () => {
-  it('shows chosen devices in order, then the rest switched off', () => {
+  it('lists the selected devices in order, followed by the others as disabled', () => {
     expect(bootList(bootOrder('order=net0;scsi0;gone'), ['net0', 'ide2', 'scsi0', 'serial0'])).toEqual([
       { key: 'net0', on: true },
       { key: 'scsi0', on: true },

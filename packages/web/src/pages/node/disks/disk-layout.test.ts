@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { levelsFor, spareDisks, usableSize, usableSpace } from './disk-layout.ts';
 
-it('offers the levels that a number of disks allows', () => {
+it('offers only the RAID levels that the number of disks allows', () => {
   expect([1, 2, 3, 4, 5].map((disks) => levelsFor(disks).join())).toEqual([
     'single',
     'mirror',
@@ -11,13 +11,13 @@ it('offers the levels that a number of disks allows', () => {
   ]);
 });
 
-it('knows how much can be used', () => {
+it('computes the usable size for each RAID level', () => {
   const sizes = [4, 4, 8, 8];
   const levels = ['mirror', 'raid10', 'raidz', 'raidz2'] as const;
   expect(levels.map((level) => usableSize(level, sizes))).toEqual([4, 12, 12, 8]);
 });
 
-it('leaves out what the tools keep for themselves', () => {
+it('subtracts the overhead of each storage kind', () => {
   const sizes = [1000];
   expect(
     (['lvm', 'lvmthin', 'zfs', 'directory'] as const).map((kind) => usableSpace(kind, 'single', sizes)),
@@ -26,6 +26,6 @@ it('leaves out what the tools keep for themselves', () => {
   expect(usableSpace('zfs', 'raidz', terabytes)).toBe(16e12 - 128 * 1024 ** 3);
 });
 
-it('knows how many disks can fail', () => {
+it('returns the number of disk failures that each RAID level tolerates', () => {
   expect((['mirror', 'raid10', 'raidz2'] as const).map((level) => spareDisks(level, 4))).toEqual([3, 1, 2]);
 });

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { poolsOf } from './pool-list.ts';
 
-it('knows the disks below thin pools and volume groups', () => {
+it('maps thin pools, volume groups and directories to their underlying disks', () => {
   const disk = { name: '/dev/sdb', size: 100, free: 0, leaf: 1 as const };
   const groups = [{ name: 'fast', size: 100, free: 10, leaf: 0 as const, lvcount: 1, children: [disk] }];
   const thin = [{ lv: 'data', vg: 'fast', lv_size: 90, used: 45, metadata_size: 1, metadata_used: 0 }];

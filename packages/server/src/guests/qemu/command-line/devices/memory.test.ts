@@ -13,23 +13,23 @@ function layout(memory: number, options: Record<string, string> = {}): [number, 
 }
 
 describe('memoryLayout', () => {
-  it('solders in what is not meant to be plugged', () => {
+  it('uses only base memory when hotplug is unavailable or the VM has just 1 GiB', () => {
     expect(layout(2048, { hotplug: 'disk' })).toEqual([2048, []]);
     expect(layout(2048, { numa: '0' })).toEqual([2048, []]);
     expect(layout(2048, { numa0: 'cpus=0,memory=2048' })).toEqual([2048, []]);
     expect(layout(1024)).toEqual([1024, []]);
   });
 
-  it('takes modules of 512 MiB, and solders in what fills none', () => {
+  it('uses 512 MiB modules and adds the remainder to base memory', () => {
     expect(layout(2048)).toEqual([1024, ['512@0', '512@0']]);
     expect(layout(2100)).toEqual([1076, ['512@0', '512@0']]);
   });
 
-  it('deals the modules out to the sockets in turn', () => {
+  it('assigns modules to sockets round-robin', () => {
     expect(layout(2560, { sockets: '2', cores: '1' })).toEqual([1024, ['512@0', '512@1', '512@0']]);
   });
 
-  it('has the same modules for a guest that starts with a size and one that has grown to it', () => {
+  it('keeps the existing modules unchanged as memory grows', () => {
     let before: string[] = [];
     for (let memory = 1024; memory <= 16384; memory += 512) {
       const [soldered, modules] = layout(memory);
@@ -39,12 +39,12 @@ describe('memoryLayout', () => {
     }
   });
 
-  it('doubles the size after every 32 modules, so that much memory needs few', () => {
+  it('doubles the module size after every 32 modules', () => {
     const [, modules] = layout(1024 + 32 * 512 + 2 * 1024);
     expect(modules.slice(31)).toEqual(['512@0', '1024@0', '1024@0']);
   });
 
-  it('leaves vhost its 64 regions, whatever the size', () => {
+  it('stays within the vhost limit of 64 memory regions for very large VMs', () => {
     const [soldered, modules] = layout(1024 * 1024, { sockets: '2', cores: '1' });
     expect(modules.length).toBeLessThanOrEqual(56);
     // From the 49th module on, each is twice the size of the previous one.
@@ -52,7 +52,7 @@ describe('memoryLayout', () => {
     expect(soldered).toBeGreaterThan(1024);
   });
 
-  it('has whole pages in every node with huge pages of 1 GiB', () => {
+  it('gives every NUMA node whole pages with 1 GiB huge pages', () => {
     const large = { hugepages: '1024', sockets: '2', cores: '1' };
     expect(layout(4096, large)).toEqual([2048, ['1024@0', '1024@1']]);
   });

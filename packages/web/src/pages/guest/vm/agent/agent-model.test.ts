@@ -10,8 +10,8 @@ import {
   usersOf,
 } from './agent-model.ts';
 
-describe('answers of the guest agent', () => {
-  it('give addresses by network device, without loopback', () => {
+describe('guest agent response parsing', () => {
+  it('lists addresses per interface and skips loopback interfaces', () => {
     expect(
       interfacesOf([
         { name: 'lo', 'ip-addresses': [{ 'ip-address': '127.0.0.1', prefix: 8 }] },
@@ -28,7 +28,7 @@ describe('answers of the guest agent', () => {
       { name: 'ens19', mac: undefined, addresses: [] },
     ]);
   });
-  it('give addresses that others can use, IPv4 first', () => {
+  it('omits link-local addresses and sorts IPv4 first', () => {
     const addresses = ['fe80::1', '2001:db8::5', '169.254.1.1', '192.0.2.10'];
     const iface = {
       name: 'ens18',
@@ -36,7 +36,7 @@ describe('answers of the guest agent', () => {
     };
     expect(addressesOf([iface]).map((one) => one.address)).toEqual(['192.0.2.10', '2001:db8::5']);
   });
-  it('are taken as they come: nonsense gives nothing', () => {
+  it('returns empty results for malformed responses', () => {
     for (const nonsense of [undefined, null, 'x', 5, {}, [null, 'x', {}]]) {
       expect(interfacesOf(nonsense)).toEqual([]);
       expect(fileSystemsOf(nonsense)).toEqual([]);
@@ -45,7 +45,7 @@ describe('answers of the guest agent', () => {
       expect(trimOf(nonsense)).toEqual({ freed: 0, failed: [] });
     }
   });
-  it('sort file systems by mount point, with sizes where there are any', () => {
+  it('sorts file systems by mount point and includes sizes when reported', () => {
     expect(
       fileSystemsOf([
         { mountpoint: '/var', name: 'sda2', type: 'xfs' },
@@ -56,7 +56,7 @@ describe('answers of the guest agent', () => {
       ['/var', undefined, undefined],
     ]);
   });
-  it('add up what a trim freed and name what failed', () => {
+  it('sums the trimmed bytes and lists the paths that failed', () => {
     expect(
       trimOf({
         paths: [
@@ -66,7 +66,7 @@ describe('answers of the guest agent', () => {
       }),
     ).toEqual({ freed: 10, failed: ['/boot: not supported'] });
   });
-  it('say which commands may be used', () => {
+  it('reports only enabled commands as supported', () => {
     const info = {
       supported_commands: [
         { name: 'guest-fstrim', enabled: true },
@@ -81,8 +81,8 @@ describe('answers of the guest agent', () => {
   });
 });
 
-describe('the option agent', () => {
-  it('is read in all its forms', () => {
+describe('agentEnabled', () => {
+  it('accepts every syntax of the agent option', () => {
     expect(
       ['1', 'enabled=1,fstrim_cloned_disks=1', 'on', '0', 'enabled=0', undefined].map(agentEnabled),
     ).toEqual([true, true, true, false, false, false]);

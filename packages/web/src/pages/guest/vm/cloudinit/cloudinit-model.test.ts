@@ -16,8 +16,8 @@ import {
 const entries = (config: Readonly<Record<string, string>>) =>
   entriesOf(Object.entries(config).map(([key, value]) => ({ key, value })));
 
-describe('rows', () => {
-  it('have one for the addresses of each network device, in order of its number', () => {
+describe('cloudInitRows', () => {
+  it('returns one ipconfig row per network device, in numeric order', () => {
     const rows = cloudInitRows(entries({ net10: 'virtio', net2: 'virtio', ipconfig4: 'ip=dhcp' }));
     expect(rows.filter((row) => row.kind === 'addresses').map((row) => row.key)).toEqual([
       'ipconfig2',
@@ -27,8 +27,8 @@ describe('rows', () => {
   });
 });
 
-describe('the drive', () => {
-  it('is a CD-ROM with a cloud-init volume, also before it has been made', () => {
+describe('cloudInitDrive', () => {
+  it('finds the CD-ROM with a cloud-init volume, even before the volume is allocated', () => {
     expect(cloudInitDrive(entries({ ide2: 'local:iso/debian.iso,media=cdrom' }))).toBeUndefined();
     expect(cloudInitDrive(entries({ ide2: 'local:100/vm-100-cloudinit.qcow2,media=cdrom' }))).toBe('ide2');
     expect(cloudInitDrive(entries({ scsi1: 'local:cloudinit,media=cdrom' }))).toBe('scsi1');
@@ -36,7 +36,7 @@ describe('the drive', () => {
   });
 });
 
-describe('addresses', () => {
+describe('IP configuration', () => {
   it.each([
     '',
     'ip=dhcp',
@@ -44,36 +44,36 @@ describe('addresses', () => {
     'ip=192.0.2.5/24,gw=192.0.2.1,ip6=auto',
     'ip6=2001:db8::5/64,gw6=2001:db8::1',
     'ip=dhcp,ip6=dhcp',
-  ])('%s is read and written again', (text) => {
+  ])('round-trips "%s"', (text) => {
     expect(writeAddresses(readAddresses(text))).toBe(text);
   });
-  it('without a length are not complete', () => {
+  it('treats a static address without a prefix length as incomplete', () => {
     const fixed = readAddresses('ip=192.0.2.5/24');
     expect(addressesReady(fixed)).toBe(true);
     expect(addressesReady({ ...fixed, ip: '192.0.2.5' })).toBe(false);
     expect(addressesReady({ ...fixed, mode6: 'static', ip6: '' })).toBe(false);
   });
-  it('of another mode leave no gateway behind', () => {
+  it('drops the gateway when the mode changes to DHCP', () => {
     expect(writeAddresses({ ...readAddresses('ip=192.0.2.5/24,gw=192.0.2.1'), mode4: 'dhcp' })).toBe(
       'ip=dhcp',
     );
   });
 });
 
-describe('keys', () => {
+describe('SSH keys', () => {
   const text = 'ssh-ed25519 AAAAC3+/x= hanako@laptop\nssh-rsa AAAAB3Nz1234567890';
-  it('are URL-encoded on the wire, plus and slash too', () => {
+  it('URL-encodes the keys, including plus signs and slashes', () => {
     expect(readKeys(writeKeys(`${text}\n\n`))).toBe(text);
     expect(writeKeys(text)).not.toMatch(/[+/ \n]/);
     expect(readKeys('ssh-ed25519%20AAAA+BB%20a')).toBe('ssh-ed25519 AAAA+BB a');
   });
-  it('are known by their comment', () => {
+  it('labels a key by its comment, or by its type and last characters', () => {
     expect(keyNames(text)).toEqual(['hanako@laptop', 'ssh-rsa …34567890']);
   });
 });
 
-describe('own files', () => {
-  it('are read and written, empty ones left out', () => {
+describe('custom files', () => {
+  it('parses and serializes cicustom, omitting empty entries', () => {
     const files = readFiles('user=local:snippets/user.yaml,network=local:snippets/net.yaml');
     expect(files).toEqual({ user: 'local:snippets/user.yaml', network: 'local:snippets/net.yaml' });
     expect(writeFiles({ ...files, network: '', meta: 'local:snippets/meta.yaml' })).toBe(
